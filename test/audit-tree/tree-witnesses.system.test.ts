@@ -11,8 +11,8 @@ import { signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { checkpointLines } from '../../src/cli/commands/audit/checkpoint.ts';
 import { describeLog } from '../../src/custody-report/reporter/checkpoint.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
-import { eventually } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
+import { waitFor } from '../support/polling.ts';
 import { startCarelessWitness } from '../support/witness.ts';
 import { engines, folder, setUp } from './tree-site.ts';
 
@@ -152,5 +152,8 @@ test('the status doubts cosignatures until a node has asked again, which the lea
   );
   await site.write(1);
   const stop = Leadership.sole().whileLeading(leader.lead);
-  await eventually(async () => (await follower.status()).doubt === undefined).finally(stop);
+  await waitFor(
+    'the follower to have no doubt',
+    async () => (await follower.status()).doubt === undefined,
+  ).finally(stop);
 });

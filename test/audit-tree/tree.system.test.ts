@@ -24,8 +24,9 @@ import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/p
 import { StoreError } from '../../src/platform/database/contract.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
-import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
+import { ACCOUNT, journalled, startNode } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
+import { waitFor } from '../support/polling.ts';
 import { engines, folder, setUp } from './tree-site.ts';
 
 const OTHER = '444455556666';
@@ -125,7 +126,7 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   const tree = site.tree({ intervalMs: 60 });
   needed = () => tree.needed;
   const stop = Leadership.sole().whileLeading(tree.lead);
-  await eventually(async () => (await tree.newest()) !== undefined);
+  await waitFor('the first checkpoint', async () => (await tree.newest()) !== undefined);
   await stop();
   await expire();
   t.mock.timers.tick(3 * 86_400_000);
@@ -147,7 +148,10 @@ test('the leader moves tiles into a bundle, and a saved checkpoint still verifie
   const tree = site.tree();
   await tree.publish(0);
   const stop = Leadership.sole().whileLeading(tree.lead);
-  await eventually(async () => (await site.node.rows.count(tileTable, '')) < 9).finally(stop);
+  await waitFor(
+    'the removal of tile rows',
+    async () => (await site.node.rows.count(tileTable, '')) < 9,
+  ).finally(stop);
   assert.ok(JSON.parse((await site.verify('--json')).stdout).Extends.Size < 400);
   await rm(join(site.data, TILES_FOLDER), { recursive: true });
   assert.match((await site.verify()).stderr, /WRONG: tile \S+ is damaged or missing in .*tiles/);
@@ -165,7 +169,10 @@ test('a new leader signs an overdue checkpoint at once', async (t) => {
     const { size } = site.node.journal;
     const tree = site.tree({ intervalMs, clock: { now: () => Date.now() + hours * intervalMs } });
     const stop = Leadership.sole().whileLeading(tree.lead);
-    await eventually(async () => ((await tree.newest())?.size ?? 0) >= size).finally(stop);
+    await waitFor(
+      `a checkpoint of ${size} entries`,
+      async () => ((await tree.newest())?.size ?? 0) >= size,
+    ).finally(stop);
   }
 });
 

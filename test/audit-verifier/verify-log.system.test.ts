@@ -11,7 +11,6 @@ import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { eventually } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
   approvedRequest,
@@ -22,6 +21,7 @@ import {
 } from '../support/custodians.ts';
 import { lockholmFunction, runShell, sectionBlocks } from '../support/documents.ts';
 import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -291,7 +291,10 @@ test('nodes on PostgreSQL share one tree, and refuse to sign one that was put ba
   const isLeading = (await status(a)).Nodes?.some(({ IsThis, State }) => IsThis && State === 'leader');
   const [leader, follower] = isLeading ? [a, b] : [b, a];
   const { Size } = await busy(leader);
-  await eventually(async () => (await status(follower)).Checkpoint?.Size === Size);
+  await waitFor(
+    'the follower to have the checkpoint',
+    async () => (await status(follower)).Checkpoint?.Size === Size,
+  );
   await leader.kill();
   assert.equal((await busy(follower)).Witnesses[0]?.Problem, undefined);
   assert.ok((await verifyWithGo(follower.data, first.Key, first.Note)) > 400);

@@ -20,8 +20,8 @@ import { type Table, untypedTable } from '../../src/platform/database/table.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import type { OpenStore } from '../platform/database/fixtures.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
+import { waitFor } from '../support/polling.ts';
 import { memoryServer } from './in-memory.ts';
-import { until } from './site.ts';
 
 const materials = { ...untypedTable('material'), backup: 'sync' } as const;
 const grants = { ...untypedTable('grant'), backup: 'sync' } as const;
@@ -159,7 +159,10 @@ export function backlogSuite(
     await assert.rejects(async () => next.use('new'), REFUSED);
     assert.ok(next.commits.withheldMaterial()?.has('a/r/k/new'));
     state.failing = [];
-    await until(async () => next.commits.withheldMaterial() === undefined);
+    await waitFor(
+      'the withheld material to be released',
+      async () => next.commits.withheldMaterial() === undefined,
+    );
     assert.ok(isInRepository('new'));
     await next.use('new');
   });

@@ -17,8 +17,9 @@ import {
 } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../support/cloudhsm.ts';
+import { ADMIN, cloudHsmClient, HsmUser } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { allowOnDemandBackups, startServer, type TestServer } from '../support/server.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { kmsClient } from '../system/clients/environment.ts';
@@ -149,7 +150,7 @@ test('a hand-over disconnects and refuses the clients of HSMs, until it is cance
   });
   await assert.rejects(user.login(cluster, first), /This server is handed over/);
   await run('backup', 'hand-over', '--cancel');
-  await waitFor('a login', () => user.login(cluster, first).catch(() => undefined));
+  await waitForSuccess('a login', () => user.login(cluster, first));
   await decrypts(keys[0] ?? assert.fail());
 });
 

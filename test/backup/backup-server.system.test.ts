@@ -15,6 +15,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain } from '../support/environment.ts';
+import { waitFor } from '../support/polling.ts';
 import { allowOnDemandBackups, startServer, type TestServer } from '../support/server.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -173,8 +174,12 @@ test('a domain key rotation is shown, and continues after its command is interru
   const ended = once(waiting, 'close');
   const said = waiting.stderr.setEncoding('utf8').toArray();
   const show = async () => (await lockholm(['status', '--data', server.data])).stdout;
-  let shown = await show();
-  while (/^domain keys/m.test(shown) && !/^rotation /m.test(shown)) shown = await show();
+  let shown = '';
+  const isRotating = async () => {
+    shown = await show();
+    return !/^domain keys/m.test(shown) || /^rotation /m.test(shown);
+  };
+  await waitFor('status to show the rotation', isRotating, { pauseMs: 1 });
   waiting.kill('SIGINT');
   assert.deepEqual(await ended, [130, null]);
   assert.match(

@@ -32,8 +32,9 @@ import {
 import { blockOf, ebsClient } from '../support/ebs.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { startFaultyProxy, usualFaults } from '../support/faulty-proxy.ts';
+import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { cipherOf, startSite, survivesDisasters, until } from './site.ts';
+import { cipherOf, startSite, survivesDisasters } from './site.ts';
 
 await requirePrograms('weed');
 const store = await startSeaweedFs();
@@ -127,7 +128,7 @@ test('while the bucket is down, only new key material is refused, and the server
   const { code, stdout } = await lockholm(['status', '--data', path('data')]);
   assert.deepEqual([code, /FAILING.*in no backup: changes since/s.test(stdout)], [1, true]);
   proxy.choose = usualFaults();
-  await until(async () => (await site.status()).Problem === undefined);
+  await waitFor('the backup to have no problem', async () => (await site.status()).Problem === undefined);
   await site.saved();
   proxy.choose = () => undefined;
 });
@@ -138,7 +139,7 @@ test('the alert about a failed pruning ends when the store is back', { timeout: 
   await assert.rejects(site.operator('PruneBackup'), OperatorFailure);
   assert.match((await site.status()).Problem ?? '', /SlowDown/);
   proxy.choose = () => undefined;
-  await until(async () => (await site.status()).Problem === undefined);
+  await waitFor('the backup to have no problem', async () => (await site.status()).Problem === undefined);
 });
 
 test('a store that ignores conditional writes gets no recovery point', async () => {
@@ -147,7 +148,9 @@ test('a store that ignores conditional writes gets no recovery point', async () 
   const before = await stored();
   proxy.choose = () => 'unconditional';
   await site.use('data');
-  await until(async () => /ignores If-None-Match/.test((await site.status()).Problem ?? ''));
+  await waitFor('the problem with If-None-Match', async () =>
+    /ignores If-None-Match/.test((await site.status()).Problem ?? ''),
+  );
   await site.server().stop();
   assert.deepEqual(await stored(), before);
   proxy.choose = () => undefined;

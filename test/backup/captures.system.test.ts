@@ -17,8 +17,8 @@ import { manifestIds } from '../../src/keys/volume-host/manifests.ts';
 import { untypedTable } from '../../src/platform/database/table.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import { startKms } from '../support/kms.ts';
+import { waitFor } from '../support/polling.ts';
 import { setUp } from './fixture.ts';
-import { until } from './site.ts';
 
 test('a capture is not removed if another node completes it while the removal waits for the backup', async (t) => {
   await using closing = new AsyncDisposableStack();
@@ -44,7 +44,10 @@ test('a capture is not removed if another node completes it while the removal wa
   const log = new JsonLog('warn', assert.fail);
   const call = t.mock.method(host, 'call');
   await new Captures({ data, rows, clock, log, host, signal: t.signal, mayRemove }).drop([]);
-  await until(async () => !(await manifestIds(data)).includes(abandoned));
+  await waitFor(
+    'the removal of the abandoned manifest',
+    async () => !(await manifestIds(data)).includes(abandoned),
+  );
   // The manifest is gone before the host answers, and closing the host would fail that call.
   await Promise.all(call.mock.calls.map(({ result }) => result));
   assert.deepEqual(await manifestIds(data), [completed]);

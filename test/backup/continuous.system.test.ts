@@ -9,9 +9,10 @@ import { isInRecoveryMode } from '../../src/backup/restore/recovery-files.ts';
 import { verifyRepository } from '../../src/backup/verify/repository.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { filesIn, startSite, survivesDisasters, until } from './site.ts';
+import { filesIn, startSite, survivesDisasters } from './site.ts';
 
 await requirePrograms('prlimit');
 const site = await startSite();
@@ -66,7 +67,7 @@ for (const [name, begin] of Object.entries(outages))
     } finally {
       await end();
     }
-    await until(async () => (await site.status()).Problem === undefined);
+    await waitFor('the backup to have no problem', async () => (await site.status()).Problem === undefined);
     await site.saved();
   });
 

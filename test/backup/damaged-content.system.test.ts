@@ -25,8 +25,9 @@ import { awaitRotation } from '../seal-rotation/commands.ts';
 import { element, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startSeaweedFs } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { cipherOf, filesIn, startSite, until } from './site.ts';
+import { cipherOf, filesIn, startSite } from './site.ts';
 
 await requirePrograms('weed');
 const store = await startSeaweedFs();
@@ -138,7 +139,10 @@ for (const place of ['folder', 'bucket'])
     succeeded(await s3('PUT', `/files/unfinished?partNumber=1&uploadId=${upload}`, { body: BODIES.large }));
     const bringBack = await hideContent();
     await rename(path('repo-away'), path('repo'));
-    await until(async () => new Set((await losses()).map((loss) => loss.split(' of ')[1])).size === 5);
+    await waitFor(
+      'five losses',
+      async () => new Set((await losses()).map((loss) => loss.split(' of ')[1])).size === 5,
+    );
     await site.saved();
 
     await site.server().kill();
@@ -152,12 +156,12 @@ for (const place of ['folder', 'bucket'])
     assert.deepEqual([verified.code, /^undamaged/m.test(verified.stdout)], [3, false]);
     assert.match(verified.stdout, /^complete +NO.*lockholm status/ms);
     succeeded(await s3('DELETE', '/files/deleted'));
-    await until(async () => (await problems())[0] === lacking(4));
+    await waitFor('the problem that names four items', async () => (await problems())[0] === lacking(4));
     assert.equal(await site.server().stop(), 1);
 
     await site.use('data');
     await bringBack();
-    await until(async () => (await problems()).length === 0);
+    await waitFor('the problems to end', async () => (await problems()).length === 0);
     assert.deepEqual(await losses(), []);
     assert.equal((await scrub(path('data'))).code, 0);
     assert.equal(await site.server().stop(), 0);

@@ -16,8 +16,9 @@ import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
-import { filesIn, startSite, until } from './site.ts';
+import { filesIn, startSite } from './site.ts';
 
 const site = await startSite(['--s3-customer-keys', 'http']);
 after(() => site[Symbol.asyncDispose]());
@@ -80,12 +81,15 @@ for (const signal of ['SIGINT', 'SIGKILL'] as const)
       stdio: 'ignore',
     });
     const exited = once(child, 'exit');
-    while (child.exitCode === null && processesOf(Number(child.pid), 'server/api-process/main').length === 0)
-      await delay(20);
+    await waitFor(
+      'the API process of the drill',
+      () => child.exitCode !== null || processesOf(Number(child.pid), 'server/api-process/main').length > 0,
+      { pauseMs: 20 },
+    );
     assert.equal(copiesIn(path(signal)).length, 1);
     child.kill(signal);
     await exited;
-    await until(async () => copiesIn(path(signal)).length === 0);
+    await waitFor('the removal of the copies', async () => copiesIn(path(signal)).length === 0);
     assert.deepEqual(await readLastDrill(data), before);
   });
 
@@ -154,7 +158,7 @@ test('a backup whose rows a restored server would refuse fails the drill', async
   }
   await initRepository(path('second'), 'second');
   await site.use('data', 'second', { refusesRows: true });
-  await until(async () => (await site.status()).NewestPoint !== undefined);
+  await waitFor('a recovery point', async () => (await site.status()).NewestPoint !== undefined);
   const { stdout, stderr } = await drill('--backup', path('second'));
   assert.match(stderr, /its rows contradict its audit log/, stdout + stderr);
 });

@@ -13,9 +13,10 @@ import { unnumberedIn } from '../../src/backup/repository/unnumbered.ts';
 import { verifyRepository } from '../../src/backup/verify/repository.ts';
 import type { EncodedEvent } from '../../src/platform/audit/contract.ts';
 import { succeeded } from '../support/any-service.ts';
+import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { oaep } from '../support/wrapping.ts';
-import { filesIn, startSite, until } from './site.ts';
+import { filesIn, startSite } from './site.ts';
 
 const site = await startSite();
 const { path, kms, s3 } = site;
@@ -80,7 +81,9 @@ test('the repository keeps expired material until pruning, as reported, and neve
     material.toString('base64'),
   ])
     assert.ok(!before.includes(secret), secret);
-  await until(async () => (await eventsIn('repo')).includes('DeleteExpiredKeyMaterial'));
+  await waitFor('the deletion to be in the backup', async () =>
+    (await eventsIn('repo')).includes('DeleteExpiredKeyMaterial'),
+  );
   assert.match(await report(), /was deleted, but .{0,60}recoverable with the seal until \d{4}-/);
   await site.restore('past', ValidTo * 1000 - 1);
   await site.operator('PruneBackup');
@@ -97,5 +100,7 @@ test('an overdue deletion waits until its account is resumed', async () => {
     (await site.operator<ResumeFacts>('ResumeAccount', { AccountId })).Overdue.join(),
     /expire-key-material/,
   );
-  await until(async () => (await eventsIn('new')).includes('DeleteExpiredKeyMaterial'));
+  await waitFor('the deletion to be in the new repository', async () =>
+    (await eventsIn('new')).includes('DeleteExpiredKeyMaterial'),
+  );
 });

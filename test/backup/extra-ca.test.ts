@@ -10,6 +10,7 @@ import { test } from 'node:test';
 import { repositoryProcess } from '../../src/backup/repository/access.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
+import { waitFor } from '../support/polling.ts';
 import { certificateFor } from '../support/xks-proxy.ts';
 
 // Own process: it changes the environment.
@@ -48,6 +49,9 @@ test('a CA that is added to the file is trusted without a restart', { timeout: 6
   const [first] = [outcome(), await once(store, 'tlsClientError')];
   writeFileSync(extra, certificate.cert);
   let seen = await first;
-  while (seen.includes('self-signed')) seen = await outcome();
+  await waitFor('the new CA to be trusted', async () => {
+    if (seen.includes('self-signed')) seen = await outcome();
+    return !seen.includes('self-signed');
+  });
   assert.match(seen, /refused GET .*403/);
 });

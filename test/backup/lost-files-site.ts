@@ -15,8 +15,8 @@ import { blockOf, ebsClient } from '../support/ebs.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { NbdClient } from '../support/nbd-client.ts';
+import { waitFor } from '../support/polling.ts';
 import { follow, printedCommands, runPrinted } from '../support/printed-commands.ts';
-import { until } from './site.ts';
 
 const SMALL = 100;
 const LARGE = 2_000_000;
@@ -90,7 +90,8 @@ export async function buildSite() {
     element(await call('ec2:DescribeVolumes', { 'VolumeId.1': VolumeId }), 'status');
 
   async function openVolume(VolumeId: string): Promise<NbdClient> {
-    await until(
+    await waitFor(
+      'the volume to be detached',
       async () => !(await call('ec2:DescribeVolumes', { 'VolumeId.1': VolumeId })).includes('detaching'),
     );
     if ((await stateOf(VolumeId)) === 'available')

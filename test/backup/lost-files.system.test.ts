@@ -9,9 +9,9 @@ import { existsSync, globSync, mkdirSync, readFileSync, rmSync, truncateSync } f
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { tableRows } from '../support/documents.ts';
+import { waitFor } from '../support/polling.ts';
 import { follow, printedCommand } from '../support/printed-commands.ts';
 import { buildSite, copyFiles } from './lost-files-site.ts';
-import { until } from './site.ts';
 
 const site = await buildSite();
 after(() => site[Symbol.asyncDispose]());
@@ -204,7 +204,7 @@ test('deleting a lost volume ends its problem', async () => {
   damages.deleted(`volumes/*/${volumes.detached}.map`);
   await statusOfLostVolumes();
   await site.call('ec2:DeleteVolume', { VolumeId: volumes.detached });
-  await until(async () => (await site.run('status')).code === 0);
+  await waitFor('status to succeed', async () => (await site.run('status')).code === 0);
 });
 
 test('init --restore keeps the data that it finds, and prints the command that replaces it', async () => {

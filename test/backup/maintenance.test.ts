@@ -4,8 +4,8 @@ import { rename } from 'node:fs/promises';
 import { test } from 'node:test';
 import { missingFile } from '../../src/backup/errors.ts';
 import { ContinuousBackup } from '../../src/backup/write/continuous.ts';
+import { waitFor } from '../support/polling.ts';
 import { setUp, usualParts } from './fixture.ts';
-import { until } from './site.ts';
 
 test('maintenance that mistook an outage for damage is repeated when the outage ends', async (t) => {
   const { source, rows, file } = await setUp(t);
@@ -21,14 +21,14 @@ test('maintenance that mistook an outage for damage is repeated when the outage 
   });
   await using _ = { [Symbol.asyncDispose]: () => backup.stop() };
   await backup.start();
-  await until(async () => backup.problem !== undefined);
+  await waitFor('a problem of the backup', async () => backup.problem !== undefined);
   assert.match(backup.problem ?? '', /snapshot/);
 
   await rename(file('.'), file('../away'));
   assert.equal(await backup.probe(), false);
   await rename(file('../away'), file('.'));
   const limit = now + 120_000;
-  await until(async () => {
+  await waitFor('the problem of the backup to end', async () => {
     now += 100;
     assert.ok(now < limit, 'the alert waits for the next regular maintenance');
     return backup.problem === undefined;

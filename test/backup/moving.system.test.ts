@@ -14,8 +14,8 @@ import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { NbdClient, TRIM } from '../support/nbd-client.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { startProcess } from '../support/server.ts';
-import { until } from './site.ts';
 
 await fileNeedsOneServer('moves data folders; volume-host.system.test.ts hands nodes over');
 const site = await startVolumeSite();
@@ -103,7 +103,10 @@ test('a stop leaves every acknowledged block and object in the repository', asyn
 /** Waits until `status` shows that the repository has all writes so far. */
 async function captured(): Promise<void> {
   const now = Date.now();
-  await until(async () => Date.parse((await site.status()).VolumesAsOf ?? '') > now);
+  await waitFor(
+    'a newer backup of the volumes',
+    async () => Date.parse((await site.status()).VolumesAsOf ?? '') > now,
+  );
 }
 
 test('changes are captured automatically, only the newest are kept, and they survive the loss of the disk', async () => {
@@ -121,7 +124,10 @@ test('changes are captured automatically, only the newest are kept, and they sur
   assert.equal(kept.length, 3, 'a manifest and two blocks');
   await captured();
   assert.deepEqual(await changes(), kept, 'an idle volume was captured again');
-  await until(async () => (await readdir(path('second/volume-captures'))).length === 2);
+  await waitFor(
+    'two volume captures',
+    async () => (await readdir(path('second/volume-captures'))).length === 2,
+  );
   await site.lose();
 
   // Without the manifest or a block, the volume falls back to its full capture, which must be reported.

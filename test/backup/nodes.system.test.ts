@@ -22,11 +22,11 @@ import { lockholm } from '../support/command-line.ts';
 import { startFaultyProxy } from '../support/faulty-proxy.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { createRootKey, startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { killProcesses, processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { allowOnDemandBackups, startProcess, type TestServer } from '../support/server.ts';
-import { until } from './site.ts';
 
 allowOnDemandBackups();
 
@@ -122,7 +122,7 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   await s3(single).createBucket({ Bucket });
   await addObjects(single, 'from-folder');
   await addKeys(single);
-  await until(async () => (await statusOf(single)).IncompletePoints === 0);
+  await waitFor('a complete recovery point', async () => (await statusOf(single)).IncompletePoints === 0);
   const log = await logOf(single);
   await single.stop();
 
@@ -132,7 +132,10 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   assert.match((await restore('again', '--store', url, ...objects)).stderr, /is not empty/);
   const admin = await freeAddress();
   const waiting = start('b', '--store', url, ...objects, '--admin-listen', admin);
-  await until(async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.status === 503);
+  await waitFor(
+    'the node to answer that it is not ready',
+    async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.status === 503,
+  );
   await assert.rejects(start('a', '--store', await postgres.createDatabase()), /another database/);
   const a = await start('a', '--store', url, ...objects);
   const b = await waiting;
@@ -164,7 +167,7 @@ test('in an outage every node refuses new key material, and none uses material f
   } finally {
     renameSync(path('away'), path('repo'));
   }
-  await until(async () => (await statusOf(other)).Problem === undefined);
+  await waitFor('the backup to have no problem', async () => (await statusOf(other)).Problem === undefined);
   await addKeys(other);
 });
 
@@ -195,7 +198,7 @@ test('content that the backup lacks is reported and copied after a change of lea
   }
   renameSync(path('away'), path('repo'));
   const isLacking = async (node: TestServer) => /\b2 items/.test((await statusOf(node)).NotBackedUp.join());
-  await until(() => isLacking(other));
+  await waitFor('the other node to report what the backup lacks', () => isLacking(other));
   assert.match((await callOperator(other.data, 'DescribeScrub', {})).NotBackedUp ?? '', /^2 items/);
   await addKeys(other);
 
@@ -204,8 +207,14 @@ test('content that the backup lacks is reported and copied after a change of lea
   assert.ok(await isLacking(other));
   for (const [key, bytes] of hidden) await content.put(key, bytes);
   nodes = [other, await start(basename(leader.data), '--store', url, ...objects)];
-  await until(async () => (await verifyRepository(folderRepository(path('repo')))).losses.length === 0);
-  await until(async () => !(await statusOf(other)).NotBackedUp.join().includes('could not read'));
+  await waitFor(
+    'a repository without losses',
+    async () => (await verifyRepository(folderRepository(path('repo')))).losses.length === 0,
+  );
+  await waitFor(
+    'the unreadable content to be backed up',
+    async () => !(await statusOf(other)).NotBackedUp.join().includes('could not read'),
+  );
 });
 
 test('nothing is lost if the leader freezes or is killed, and the backup can be restored into SQLite', async (t) => {
@@ -374,9 +383,11 @@ test('retention of the journal and deletion of content wait for the backup', asy
   failures = 3;
   proxy.choose = failReads;
   const node = await startWith('./fast-retention.ts');
-  await until(async () => proxy.requests.some((line) => line.startsWith('DELETE') && isContent(line)));
-  await until(async () => (await firstEntry(node)) !== 0);
-  await until(async () => (await statusOf(node)).IncompletePoints === 0);
+  await waitFor('the deletion of content', async () =>
+    proxy.requests.some((line) => line.startsWith('DELETE') && isContent(line)),
+  );
+  await waitFor('the first entries of the log to expire', async () => (await firstEntry(node)) !== 0);
+  await waitFor('a complete recovery point', async () => (await statusOf(node)).IncompletePoints === 0);
   await node.stop();
   const { damage, losses } = await verifyRepository(folderRepository(repository));
   assert.deepEqual([...damage, ...losses], []);

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { folderRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify/repository.ts';
 import { ContinuousBackup } from '../../src/backup/write/continuous.ts';
@@ -15,11 +14,12 @@ import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { DomainDescription } from '../../src/seal-rotation/operations/describe-domain.ts';
 import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
+import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 import { setUp, usualParts } from './fixture.ts';
-import { filesIn, startSite, until } from './site.ts';
+import { filesIn, startSite } from './site.ts';
 
 allowOnDemandBackups();
 
@@ -72,15 +72,19 @@ test('a multipart object is copied although its bucket is replaced right after t
   const writer = () => processesOf(site.server().pid, 'repository/main').find((pid) => !others.includes(pid));
   const isRunning = async () =>
     (await site.operator<{ Status: string }>('DescribeBackup', { BackupId })).Status === 'Running';
-  let pid = writer();
-  while (pid === undefined && (await isRunning())) pid = await delay(5).then(writer);
+  let pid: number | undefined;
+  const hasWriterOrEnded = async () => {
+    pid = writer();
+    return pid !== undefined || !(await isRunning());
+  };
+  await waitFor('the process that writes the backup', hasWriterOrEnded, { pauseMs: 5 });
   const signal = (name: string) => Promise.try(() => pid && process.kill(pid, name)).catch(() => undefined);
   await signal('SIGSTOP');
   succeeded(await s3('DELETE', '/brief/joined'));
   succeeded(await s3('DELETE', '/brief'));
   succeeded(await s3('PUT', '/brief'));
   await signal('SIGCONT');
-  await until(async () => !(await isRunning()));
+  await waitFor('the process to end', async () => !(await isRunning()));
   assert.deepEqual((await verifyRepository(folderRepository(path('on-demand')))).losses, []);
 });
 
@@ -103,7 +107,7 @@ test('a rotation that missed the repository leaves the previous material in use,
     assert.notEqual((await site.status()).Problem, undefined);
   } finally {
     await rename(path('away'), path('repo'));
-    await until(async () => (await site.status()).Problem === undefined);
+    await waitFor('the backup to have no problem', async () => (await site.status()).Problem === undefined);
   }
 });
 
@@ -210,7 +214,7 @@ test('an acknowledged rotation of the domain key completes on the restored serve
   const { FromKey } = await site.operator<{ FromKey: number }>('RotateDomainKey');
   await loseAndRestore();
   await promote();
-  await until(async () => (await delay(500).then(domain)).Rotation === undefined);
+  await waitFor('the rotation to end', async () => (await domain()).Rotation === undefined);
   assert.deepEqual(
     (await domain()).Keys.map(({ Id }) => Id),
     [FromKey + 1],
@@ -253,7 +257,10 @@ test('a restore nine days later keeps the TLS authority and the journal, and sti
   assert.equal(await isRetained(), true);
   await loseAndRestore(later);
   await promote();
-  await until(async () => (await site.operator<Status>('GetStatus')).Jobs.Clock !== 'trusted');
+  await waitFor(
+    'the clock to be distrusted',
+    async () => (await site.operator<Status>('GetStatus')).Jobs.Clock !== 'trusted',
+  );
   await site.operator('AcknowledgeClock');
-  await until(async () => !(await isRetained()));
+  await waitFor('the retention to end', async () => !(await isRetained()));
 });

@@ -30,14 +30,9 @@ import {
   succeeded,
 } from '../support/any-service.ts';
 import { bucketFlags } from '../support/buckets.ts';
-import { createBackoff } from '../support/polling.ts';
+import { waitFor } from '../support/polling.ts';
 import { killProcesses } from '../support/processes.ts';
 import { type ServerOptions, startServer } from '../support/server.ts';
-
-export async function until(holds: () => Promise<boolean>): Promise<void> {
-  const pause = createBackoff();
-  while (!(await holds())) await pause();
-}
 
 /** Returns the content of all files, by relative path. */
 export async function filesIn(folder: string): Promise<Map<string, string>> {
@@ -117,7 +112,7 @@ export async function startSite(
     /** Waits for a complete recovery point that is later than this call, and returns its time. */
     async saved(): Promise<number> {
       await kms('CreateKey');
-      await until(async () => (await status()).IncompletePoints === 0);
+      await waitFor('a complete recovery point', async () => (await status()).IncompletePoints === 0);
       return Date.parse((await status()).NewestPoint ?? '');
     },
     async putMultipart(key: string) {

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodeBackup } from '../../src/backup/deployment-kinds.ts';
 import { ContinuousBackup } from '../../src/backup/write/continuous.ts';
+import { waitFor } from '../support/polling.ts';
 import { setUp, usualParts } from './fixture.ts';
-import { until } from './site.ts';
 
 test('calls wait as long for a slow leader as for a new one, before new keys are refused', async (t) => {
   const { source, file } = await setUp(t);
@@ -24,12 +24,12 @@ test('calls wait as long for a slow leader as for a new one, before new keys are
   });
   await backup.start();
   const saving = backup.save();
-  await until(async () => readSnapshot.mock.callCount() > 0);
+  await waitFor('a read of the snapshot', async () => readSnapshot.mock.callCount() > 0);
   try {
     now += 19_000;
     // The disk is measured whenever the waits are checked.
     isDiskNearlyFull.mock.resetCalls();
-    await until(async () => isDiskNearlyFull.mock.callCount() > 0);
+    await waitFor('a check of the disk', async () => isDiskNearlyFull.mock.callCount() > 0);
     assert.equal(backup.problem, undefined);
     now += 2000;
     assert.equal(await saving, false);

@@ -9,7 +9,6 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify/repository.ts';
@@ -20,11 +19,12 @@ import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { machinesFlag } from '../support/machines-setting.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess } from '../support/server.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
-import { filesIn, until } from './site.ts';
+import { filesIn } from './site.ts';
 
 await requirePrograms('postgres', 'nbdcopy');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-volumes-'));
@@ -68,7 +68,7 @@ async function startHost(name: string, listen = '127.0.0.1:0') {
 }
 
 async function attach(VolumeId: string) {
-  await until(async () => (await stateOf(VolumeId)) === 'available');
+  await waitFor('the volume to be available', async () => (await stateOf(VolumeId)) === 'available');
   await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
   return connectionOf(VolumeId);
 }
@@ -115,7 +115,7 @@ test('the leader copies ciphertext, and removes the capture that it has replaced
   const before = captures();
   await operator('PruneBackup');
   for (const [name, text] of await filesIn(path('repo'))) assert.ok(!text.includes('ledgerledger'), name);
-  await until(async () => captures().length === 1);
+  await waitFor('a single capture', async () => captures().length === 1);
   assert.ok(!before.includes(captures()[0] ?? ''));
 });
 
@@ -129,7 +129,7 @@ test('if the host fails in the middle of a copy, keys are still backed up, and t
       .length;
   const before = blocks();
   const pruning = operator('PruneBackup');
-  while (blocks() === before) await delay(1);
+  await waitFor('a change of the blocks', () => blocks() !== before, { pauseMs: 1 });
   await host.stop('SIGKILL');
   await call('kms:CreateKey', {});
   host = await startHost('host', host.address);
@@ -174,12 +174,12 @@ test('after a host is abandoned, calls stop waiting, the old host is refused, an
   assert.match(unconfirmed.stderr, /Writes since the last capture.*add --yes/s);
   assert.equal(await stateOf(volume), 'attached');
   assert.equal((await markLost('--yes')).code, 0);
-  await until(async () => (await stateOf(volume)) === 'available');
+  await waitFor('the volume to be available', async () => (await stateOf(volume)) === 'available');
 
   const images = () => readdirSync(path('new-host', 'volumes'), { recursive: true }).sort();
   const before = images();
   host = await startHost('new-host', host.address);
-  await until(async () =>
+  await waitFor('the problem of the lost host', async () =>
     JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('was marked as lost'),
   );
   await host.stop('SIGTERM');
@@ -189,8 +189,9 @@ test('after a host is abandoned, calls stop waiting, the old host is refused, an
   for (const name of readdirSync(path('new-host')))
     if (name !== 'VERSION' && name !== 'volume-host-key') rmSync(path('new-host', name), { recursive: true });
   host = await startHost('new-host', host.address);
-  await until(async () => (await stateOf(unsaved)) === 'error');
-  await until(
+  await waitFor('the unsaved volume to fail', async () => (await stateOf(unsaved)) === 'error');
+  await waitFor(
+    'the problem VolumesFailing to end',
     async () => !JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('VolumesFailing'),
   );
   using client = await NbdClient.open(await attach(volume), volume);
@@ -201,7 +202,7 @@ test('after the restore, the ledger equals a recount, and each block is charged 
   assert.deepEqual(await operator('RecountStorage'), { Corrected: 0 });
   const charged = async () =>
     (await callOperator(server.data, 'GetStorageUsage', {})).Accounts[0]?.BlockBytes ?? 0;
-  await until(async () => (await charged()) > 0);
+  await waitFor('the volume to be charged', async () => (await charged()) > 0);
   assert.equal(Math.floor((await charged()) / (512 * 1024)), 2 + BLOCKS);
 });
 
@@ -213,7 +214,7 @@ test('a hand-over pauses all nodes and the host, and the volumes move back into 
   await assert.rejects(NbdClient.open(target, volume), isTlsRefusal);
   assert.equal((await handOver('--cancel')).code, 0);
   // The leader exports the volume again without being asked.
-  await until(() =>
+  await waitFor('the volume to accept a connection', () =>
     NbdClient.open(target, volume)
       .then((open) => open.socket.destroy())
       .then(Boolean, () => false),
@@ -262,7 +263,7 @@ test('after a restore in place, volumes have their present content, and a new re
 
   server = await start('third', '--store', url, ...backup, ...host.args);
   {
-    await until(() => connectionOf(volume).then(Boolean, () => false));
+    await waitFor('a connection to the volume', () => connectionOf(volume).then(Boolean, () => false));
     using client = await NbdClient.open(await connectionOf(volume), volume);
     await client.write(0, FIRST);
   }
@@ -270,9 +271,12 @@ test('after a restore in place, volumes have their present content, and a new re
   assert.ok(existsSync(image));
   await call('ec2:DeleteVolume', { VolumeId: deleted });
   // A background job removes the image.
-  await until(async () => !existsSync(image));
+  await waitFor('the removal of the image', async () => !existsSync(image));
   await operator('PruneBackup');
-  await until(async () => readdirSync(path('third-host', 'volume-captures')).length === 1);
+  await waitFor(
+    'a single capture on the third host',
+    async () => readdirSync(path('third-host', 'volume-captures')).length === 1,
+  );
   await server.stop();
 
   const past = ['--store', `${url}_past`];
@@ -285,7 +289,7 @@ test('after a restore in place, volumes have their present content, and a new re
   server = await start('marked', ...past, '--backup', path('second-repo'), ...host.args);
   await operator('PromoteServer', { UpToDate: false });
   await operator('ResumeAccount', { AccountId: '000000000000', DryRun: false });
-  await until(async () => (await stateOf(deleted)) === 'error');
+  await waitFor('the deleted volume to fail', async () => (await stateOf(deleted)) === 'error');
   const assertPresent = async () => {
     using client = await NbdClient.open(await attach(volume), volume);
     assert.deepEqual(await client.read(0, FIRST.length), FIRST);

@@ -41,6 +41,7 @@ import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
+import { waitFor } from '../support/polling.ts';
 import { rounds } from '../support/random.ts';
 
 // Subjects: src/cli/commands/init src/cli/commands/account src/backup/restore/
@@ -89,7 +90,7 @@ async function stop(): Promise<void> {
   if (status === undefined) return;
   process.kill(status.ProcessId);
   const isAlive = () => /\) [^Z]/.test(readFileSync(`/proc/${status.ProcessId}/stat`, 'utf8'));
-  while (await Promise.try(isAlive).catch(() => false)) await delay(100);
+  await waitFor('the process to end', async () => !(await Promise.try(isAlive).catch(() => false)));
 }
 
 const keyOf = (profile: string): AwsCredentials =>

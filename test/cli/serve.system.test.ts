@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { waitFor } from '../support/polling.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-serve-'));
@@ -140,8 +141,9 @@ test('a running server reloads facts and settings, and lists those that need a r
 
   writeFileSync(config, settings('IS', 2));
   process.kill(server.pid, 'SIGHUP');
-  while (!server.logged().includes('"message":"the settings were reloaded","changed":["facts"]'))
-    await new Promise((resolve) => setTimeout(resolve, 20));
+  await waitFor('the reload of the settings', () =>
+    server.logged().includes('"message":"the settings were reloaded","changed":["facts"]'),
+  );
   assert.equal((await facts())[0].About.jurisdiction, 'IS');
 });
 

@@ -16,9 +16,9 @@ import { parseJoinFile } from '../../src/cli/commands/login/join.ts';
 import { isAllowedAddress } from '../../src/cloudhsm/model/machine.ts';
 import { joinEffects } from '../../src/operator/accounts/joining.ts';
 import type { AwsCredentials } from '../../src/platform/bucket/aws-files.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
+import { waitFor } from '../support/polling.ts';
 import { startServer } from '../support/server.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

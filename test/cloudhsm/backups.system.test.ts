@@ -9,10 +9,10 @@ import { type BackupRecord, hsmBackupTable, putBackup } from '../../src/cloudhsm
 import { HostLink } from '../../src/keys/hsm-host/host-link.ts';
 import { EntrySums, entriesOf } from '../../src/platform/database/charges.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');
 let hsm: TestCloudHsm;

@@ -13,10 +13,11 @@ import { getHsmImage } from '../../src/cloudhsm/operations/machines/get-hsm-imag
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { newCall } from '../support/calls.ts';
-import { ADMIN, waitFor } from '../support/cloudhsm.ts';
+import { ADMIN } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { damageRow, overwriteRow } from '../support/rows.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');

@@ -13,10 +13,11 @@ import {
   wrapMechanisms,
 } from '../../src/keys/hsm/protocol/values.ts';
 import { exportedKeysOf, exportsOf } from '../../src/kms/model/export-receipts.ts';
-import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
+import { ADMIN, HSM_PORT } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');
 const ALICE = { user: 'alice', password: 'alice-password' };
@@ -204,7 +205,7 @@ test('a removed receipt of which the server has no record makes the exports unkn
   const aes = await make('wrap');
   const cluster = await stored();
   let hash = await wrap(key.handle, aes.handle, 'AES_KW');
-  await waitFor('the record', () => recordExports(cluster, hsm.parts).catch(() => undefined));
+  await waitForSuccess('the record', () => recordExports(cluster, hsm.parts));
   const { host } = hsm.parts;
   const call = host.call.bind(host) as (name: string, request: object) => Promise<unknown>;
   t.mock.method(host, 'call', async (name: string, request: { after?: string }) =>
@@ -215,6 +216,6 @@ test('a removed receipt of which the server has no record makes the exports unkn
   await recordExports(cluster, hsm.parts);
   assert.equal((await stored()).unheard, undefined);
   hash = 'f'.repeat(64);
-  await waitFor('the record', () => recordExports(cluster, hsm.parts).catch(() => undefined));
+  await waitForSuccess('the record', () => recordExports(cluster, hsm.parts));
   assert.equal((await stored()).unheard, true);
 });

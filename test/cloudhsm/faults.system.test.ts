@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { DeleteHsmCommand, DescribeClustersCommand } from '@aws-sdk/client-cloudhsm-v2';
-import { cloudHsmClient, HsmUser, refusedWith, waitFor } from '../support/cloudhsm.ts';
+import { cloudHsmClient, HsmUser, refusedWith } from '../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { killHsm, killProcesses } from '../support/processes.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 

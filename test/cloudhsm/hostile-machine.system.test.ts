@@ -12,8 +12,8 @@ import { hsmStates, modes } from '../../src/keys/hsm/protocol/values.ts';
 import { findExport } from '../../src/kms/model/export-receipts.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 import {
   type Answers,

@@ -27,9 +27,9 @@ import { openRows } from '../../src/platform/database/rows.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 
 export const clusterId = 'cluster-aaaaaaaaaaa';

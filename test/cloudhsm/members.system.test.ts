@@ -8,10 +8,11 @@ import { clusterRowId, clusterTable, hsmsByAddress } from '../../src/cloudhsm/mo
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
-import { ADMIN, HSM_PORT, waitFor, ZONES } from '../support/cloudhsm.ts';
+import { ADMIN, HSM_PORT, ZONES } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { damageRow } from '../support/rows.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');

@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ClusterRecord } from '../../src/cloudhsm/model/cluster.ts';
-import { waitFor } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 import { clusterOf, type Script, scriptImages } from './scripted-images.ts';
 
 const BYTES = Buffer.from('image');

@@ -8,10 +8,11 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { InitializeClusterCommand } from '@aws-sdk/client-cloudhsm-v2';
 import * as kms from '@aws-sdk/client-kms';
-import { ADMIN, HsmUser, waitFor } from '../support/cloudhsm.ts';
+import { ADMIN, HsmUser } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { clientEnvironment, readCredentials } from '../system/clients/environment.ts';
 
@@ -52,7 +53,7 @@ const shownStore = () =>
     async (client) => (await client.send(new kms.DescribeCustomKeyStoresCommand({}))).CustomKeyStores?.[0],
   );
 const decrypt = () => withKms((client) => client.send(new kms.DecryptCommand({ CiphertextBlob: blob })));
-const decrypts = () => waitFor('Decrypt', () => decrypt().catch(() => undefined));
+const decrypts = () => waitForSuccess('Decrypt', () => decrypt());
 const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
 async function listStores(): Promise<string> {
   const { code, stdout, stderr } = await lockholm(['key-store', 'list'], { env: clientEnvironment(server) });

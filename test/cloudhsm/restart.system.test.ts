@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { cloudHsmClient, HsmUser } from '../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
@@ -67,7 +68,7 @@ test('after a kill of the supervisor every process ends, and the next start lose
       return false;
     }
   };
-  while (below.some(alive)) await new Promise((resolve) => setTimeout(resolve, 20));
+  await waitFor('the child processes to end', () => !below.some(alive));
   await startAgain();
   await user.hsmReaches(id, hsm, 'ACTIVE');
   await hasAllKeys();

@@ -8,7 +8,8 @@ import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { keyInStore } from '../custody-report/key-in-store.ts';
 import { type RunningServer, startRunning } from '../custody-report/running.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
-import { HsmUser, SUBNETS, waitFor, ZONES } from '../support/cloudhsm.ts';
+import { HsmUser, SUBNETS, ZONES } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 import { type RawOptions, rawCaller } from '../system/clients/raw.ts';
 
 const GUEST = '222233334444';

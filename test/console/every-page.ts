@@ -4,9 +4,9 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page, Request } from 'playwright-core';
 import { element, policyOf } from '../support/any-service.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { type apiOf, goTo, REGION } from '../support/console.ts';
 import { loaded } from '../support/console-forms.ts';
+import { waitFor } from '../support/polling.ts';
 
 const SOURCES = join(import.meta.dirname, '../../console/src');
 const matches = (file: string, pattern: RegExp): readonly string[] =>

@@ -4,7 +4,6 @@ import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import type { Cluster } from '../../src/base/aws/shapes/cloudhsmv2.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
 import {
   button,
@@ -19,6 +18,7 @@ import {
   submit,
 } from '../support/console-forms.ts';
 import { blockWith } from '../support/documents.ts';
+import { waitFor } from '../support/polling.ts';
 import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { findDenials, preparePages } from './every-page.ts';

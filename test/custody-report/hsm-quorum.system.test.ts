@@ -7,11 +7,12 @@ import { Clusters } from '../../src/custody-report/sources/hsms/clusters.ts';
 import type { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { requestIdOf } from '../../src/keys/hsm/client/quorum.ts';
 import { publicKeyOfCode } from '../../src/keys/hsm/client/unlock.ts';
-import { ADMIN, waitFor } from '../support/cloudhsm.ts';
+import { ADMIN } from '../support/cloudhsm.ts';
 import { activeCluster, startCloudHsm } from '../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import type { TestKms } from '../support/kms.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { machine, reporterOf } from './collected.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');

@@ -6,7 +6,8 @@ import {
   DescribeCustomKeyStoresCommand,
   type KMSClient,
 } from '@aws-sdk/client-kms';
-import { type HsmUser, waitFor } from '../support/cloudhsm.ts';
+import type { HsmUser } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 
 interface Served {
   readonly kms: KMSClient;

@@ -11,7 +11,7 @@ import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
 import { copyFolder } from '../../tools/tour/order/copy-folder.ts';
 import { cipherOf } from '../backup/site.ts';
 import { anyCaller } from '../support/any-service.ts';
-import { waitFor } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 

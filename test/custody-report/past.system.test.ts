@@ -1,11 +1,11 @@
 /** Draws buckets with a past, in which a partner had access, and measures how often a true "No" is given. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { isSafe, type Level } from '../../src/custody-rules/levels.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { waitFor } from '../support/polling.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { allow, IAM, startPartners, trust } from './partners.ts';
 
@@ -146,7 +146,8 @@ async function levelsOf(Subject: string): Promise<Record<'operator' | 'tenant', 
 test('the partner never reads data after a "No", and most data that it cannot read gets a "No"', async (t) => {
   const worlds = await Array.fromAsync({ length: rounds(21) }, (_, round) => arrange(round));
   // A read counts for objects that are written up to a second after it.
-  for (const until = Date.now() + 1100; Date.now() < until; ) await sleep(100);
+  const end = Date.now() + 1100;
+  await waitFor('the second after the reads to pass', () => Date.now() >= end, { pauseMs: 100 });
   const counts = { readable: 0, unreadable: 0, operator: 0, tenant: 0 };
   for (const { past, bucket } of worlds) {
     const objects = await continueLife(bucket);

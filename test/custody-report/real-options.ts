@@ -17,9 +17,9 @@ import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { registerCustody } from '../../src/cli/commands/custody/index.ts';
 import { unpackReport } from '../../src/custody-report/format/packed.ts';
 import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';
 import { startHsmMachine } from '../support/hsm-machine.ts';
+import { waitFor } from '../support/polling.ts';
 import { sdkSettings } from '../support/production-server.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

@@ -26,8 +26,8 @@ import {
 import { canonicalContext } from '../../src/base/aws/encryption-context.ts';
 import { SeizedFolder } from '../../tools/tour/order/seized-folder.ts';
 import { alone, both, needs, onlyThrough } from '../custody-rules/verdicts.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
 import { assertAlone, type RunningServer, reportedCells, startRunning } from './running.ts';

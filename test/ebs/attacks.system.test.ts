@@ -8,12 +8,12 @@ import { databasePath } from '../../src/base/files/data-files.ts';
 import { listDisks } from '../../src/ebs/index.ts';
 import { presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
-import { until } from '../backup/site.ts';
 import { credentialsIn, element, policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { needsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { listPoolFiles } from '../support/volume-host.ts';
 import { OTHER } from './direct/site.ts';
 import {
@@ -284,9 +284,14 @@ test('racing calls on one volume have one winner, and leave no grant or image be
       await outcome('DeleteSnapshot', { SnapshotId: element(text, 'snapshotId') });
     await outcome('DeleteVolume', { VolumeId: element(replies[6]?.text ?? '', 'volumeId') });
   }
-  await until(async () => (await images()).every((name) => before.has(name)));
+  await waitFor('the removal of the new images', async () =>
+    (await images()).every((name) => before.has(name)),
+  );
   for (const KeyId of [key, second])
-    await until(async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0);
+    await waitFor(
+      'the removal of the grants',
+      async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0,
+    );
 });
 
 test('a copy under another key survives kill -9 and the deletion of its source', async () => {
@@ -300,7 +305,10 @@ test('a copy under another key survives kill -9 and the deletion of its source',
   await site.server().kill();
   await site.use('data');
   assert.deepEqual(await ebs.read(await site.settled(copy)), { 0: 'kept', 7: 'also' });
-  await until(async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0);
+  await waitFor(
+    'the removal of the grants',
+    async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0,
+  );
 });
 
 test('after a restart, a volume whose grant was revoked stays closed', async () => {
@@ -310,7 +318,9 @@ test('after a restart, a volume whose grant was revoked stays closed', async () 
   const [{ GrantId }] = (await site.kms('ListGrants', { KeyId })).Grants;
   await site.kms('RevokeGrant', { KeyId, GrantId });
   await site.use('data');
-  await until(async () => /impaired/.test(await ec2('DescribeVolumeStatus', { VolumeIds: [VolumeId] })));
+  await waitFor('the volume to be impaired', async () =>
+    /impaired/.test(await ec2('DescribeVolumeStatus', { VolumeIds: [VolumeId] })),
+  );
   await refused('lockholm:GetVolumeConnection', { VolumeId });
   await ec2('DetachVolume', { VolumeId });
   await site.settled(VolumeId);

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { filesIn, until } from '../backup/site.ts';
+import { filesIn } from '../backup/site.ts';
 import { policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 import { type BotoCaller, startBoto } from './boto.ts';
@@ -232,7 +233,7 @@ test('descendants share the data key under the same KMS key, and get a new one u
   const copy = await describeSnapshot(await completed('CopySnapshot', { ...source, KmsKeyId }));
   assert.equal(copy.KmsKeyId, KmsKeyId);
   assert.notEqual(copy.DataEncryptionKeyId, DataEncryptionKeyId);
-  await until(async () => (await grantsOf(KmsKeyId)).length === 0);
+  await waitFor('the removal of the grants', async () => (await grantsOf(KmsKeyId)).length === 0);
   const abroad = { region: 'ap-south-1' };
   const far = await completed('CopySnapshot', source, abroad);
   assert.match((await describeSnapshot(far, abroad)).KmsKeyId, /^arn:aws:kms:ap-south-1:/);
@@ -252,7 +253,7 @@ test('a volume from an unencrypted snapshot can be encrypted, and deleting the s
   assert.ok(await isStored());
   await ec2('DeleteVolume', { VolumeId: (await describeSnapshot(SnapshotId)).VolumeId });
   await ec2('DeleteSnapshot', { SnapshotId });
-  await until(async () => !(await isStored()));
+  await waitFor('the removal of the stored data', async () => !(await isStored()));
   assert.equal(await access(encrypted), 'public');
 });
 

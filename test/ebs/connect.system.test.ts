@@ -8,13 +8,14 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, test } from 'node:test';
 import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
-import { filesIn, until } from '../backup/site.ts';
+import { filesIn } from '../backup/site.ts';
 import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { be, NbdClient, optionBytes, READ, requestBytes, WRITE } from '../support/nbd-client.ts';
 import { needsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
@@ -51,7 +52,7 @@ async function serve(id: string, ...args: string[]) {
   });
   const [printed] = await Promise.race([once(child.stdout, 'data'), exited.then(() => assert.fail(notices))]);
   const { Socket: path, Uri: uri } = JSON.parse(printed) as Record<'Socket' | 'Uri', string>;
-  const shown = (text: string) => until(async () => notices.includes(text));
+  const shown = (text: string) => waitFor(`the notice "${text}"`, async () => notices.includes(text));
   return {
     child,
     path,
@@ -271,7 +272,7 @@ test('a mounted ext4 is clean and complete after kills of the host', {
     isRunning = false;
   });
   for (let kills = 0, n = 2; kills < 3 && isRunning; kills++) {
-    await until(async () => !isRunning || existsSync(`${cwd}/wrote-${n}`));
+    await waitFor(`write ${n}`, async () => !isRunning || existsSync(`${cwd}/wrote-${n}`));
     killHost();
     while (existsSync(`${cwd}/wrote-${n}`)) n++;
     n += 3;
@@ -294,7 +295,7 @@ test('the commands of the guide work, and leave no plaintext in the data folder'
   });
   assert.equal(code, 0, stderr);
   assert.match(stdout, /mount -o loop.*Images are identical/s);
-  await until(async () => !existsSync(`${cwd}/disk.sock`));
+  await waitFor('the removal of the socket', async () => !existsSync(`${cwd}/disk.sock`));
   for (const [name, text] of await filesIn(site.server().volumes))
     assert.doesNotMatch(text, /attack at dawn|lost\+found/, name);
   assert.doesNotMatch(stderr + site.server().logged(), /ExperimentalWarning/);

@@ -26,7 +26,6 @@ import { connectToHost } from '../../src/keys/hosts/tls.ts';
 import { VOLUME_HOST } from '../../src/keys/volume-host/layout.ts';
 import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { until } from '../backup/site.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -34,6 +33,7 @@ import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
 import { allowOnDemandBackups, type TestServer } from '../support/server.ts';
@@ -103,7 +103,7 @@ function clientOf(node: TestServer) {
 }
 const a = clientOf(cluster.nodes[0] ?? assert.fail());
 const b = clientOf(cluster.nodes[1] ?? assert.fail());
-await until(async () => (await a.leads()) || b.leads());
+await waitFor('a leader', async () => (await a.leads()) || b.leads());
 const [leader, follower] = (await a.leads()) ? [a, b] : [b, a];
 const volume = await a.newVolume({ Encrypted: true });
 const CONTENT = Buffer.alloc(4096, 'ledger');
@@ -179,11 +179,13 @@ test('a node on a copy of the database stays away from the host, whose attachmen
   using client = await NbdClient.open(await a.connection(later), later);
   const [head] = await sql<{ position: string }>(copy, 'SELECT position FROM lockholm.head');
   const known = () => Number(readFileSync(path('host', 'last-commit'), 'latin1').split(' ')[2]);
-  await until(async () => known() > Number(head?.position));
+  await waitFor('a later position to be known', async () => known() > Number(head?.position));
 
   const stray = clientOf(await cluster.add({ args: ['--store', copy] }));
   t.after(() => stray.node.stop());
-  await until(async () => (await stray.problems()).includes('this database is a copy'));
+  await waitFor('the problem of a copied database', async () =>
+    (await stray.problems()).includes('this database is a copy'),
+  );
   await assert.rejects(
     stray.call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }),
     /not available now/,
@@ -195,7 +197,7 @@ test('clients do not notice that the leader is killed', async () => {
   using client = await NbdClient.open(await leader.connection(volume), volume);
   await leader.node.kill();
   await client.write(4096, CONTENT);
-  await until(follower.leads);
+  await waitFor('the follower to lead', follower.leads);
   assert.deepEqual(await client.read(0, 8192), Buffer.concat([CONTENT, CONTENT]));
 });
 
@@ -204,7 +206,7 @@ test('a host without the volumes is refused, and calls that need one fail', asyn
   mkdirSync(path('empty'), { mode: 0o700 });
   for (const name of ['VERSION', 'volume-host-key']) copyFileSync(path('host', name), path('empty', name));
   host = await startHost('empty', address);
-  await until(async () =>
+  await waitFor('the problem of the missing volumes', async () =>
     /does not have this server's volumes.*machine mark-lost/.test(await follower.problems()),
   );
   const [health] = await Promise.all([
@@ -232,7 +234,7 @@ test('a host that has lost only its id does not start, and says how to put the i
 
 test('after a restart of the host attachments come back, unless their key is disabled', async () => {
   host = await startHost('host', address);
-  await until(async () => (await follower.health(volume)) === 'passed');
+  await waitFor('the volume to be healthy', async () => (await follower.health(volume)) === 'passed');
 
   const KmsKeyId = JSON.parse(await follower.call('kms:CreateKey', {})).KeyMetadata.Arn;
   const disabled = await follower.newVolume({ Encrypted: true, KmsKeyId });
@@ -240,8 +242,10 @@ test('after a restart of the host attachments come back, unless their key is dis
   await follower.call('kms:DisableKey', { KeyId: KmsKeyId });
   await host.stop('SIGKILL');
   host = await startHost('host', address);
-  await until(async () => (await follower.problems()).includes(disabled));
-  await until(async () => (await follower.health(volume)) === 'passed');
+  await waitFor('the problem of the disabled key', async () =>
+    (await follower.problems()).includes(disabled),
+  );
+  await waitFor('the volume to be healthy', async () => (await follower.health(volume)) === 'passed');
   assert.equal(await follower.health(disabled), 'failed');
   using client = await NbdClient.open(await follower.connection(volume), volume);
   assert.deepEqual(await client.read(4096, 4096), CONTENT);
@@ -273,7 +277,10 @@ test('a restored database has its volumes, but only once the host is given to it
   assert.equal(created.code, 0, created.stderr);
   await follower.call('ec2:DeleteVolume', { VolumeId: deleted });
   const isLeft = (name: string) => name.includes(deleted) || name.includes('backup-');
-  await until(async () => !(await listPoolFiles(path('host', 'volumes'))).some(isLeft));
+  await waitFor(
+    'the removal of the leftover files',
+    async () => !(await listPoolFiles(path('host', 'volumes'))).some(isLeft),
+  );
   const store = ['--store', await postgres.createDatabase()];
   const data = path('restored');
   const { stderr } = await lockholm([
@@ -291,15 +298,17 @@ test('a restored database has its volumes, but only once the host is given to it
   t.after(() => restored.node.stop());
   await restored.operator('PromoteServer', { UpToDate: false });
   await restored.operator('ResumeAccount', { AccountId: '000000000000' });
-  await until(async () => (await restored.problems()).includes('another server uses its volumes'));
+  await waitFor('the problem that another server uses the volumes', async () =>
+    (await restored.problems()).includes('another server uses its volumes'),
+  );
   await follower.node.stop();
   await host.stop('SIGTERM');
   rmSync(path('host', 'volume-host-owner'));
   host = await startHost('host', address);
-  await until(async () =>
+  await waitFor('the volume to be available', async () =>
     (await restored.call('ec2:DescribeVolumes', { 'VolumeId.1': volume })).includes('>available<'),
   );
-  await until(async () =>
+  await waitFor('the deleted volume to fail', async () =>
     (await restored.call('ec2:DescribeVolumes', { 'VolumeId.1': deleted })).includes('>error<'),
   );
   await restored.attach(volume);
@@ -317,7 +326,9 @@ test('a host refuses a second server, even after a restart', async (t) => {
   };
   await assert.rejects(connectAs('first', HSM_HOST), /not compatible/);
   await connectAs('first');
-  await until(async () => existsSync(path('other', 'volume-host-owner')));
+  await waitFor('the other host to have an owner', async () =>
+    existsSync(path('other', 'volume-host-owner')),
+  );
   await other.stop('SIGTERM');
   other = await startHost('other', '127.0.0.1:0');
   await assert.rejects(connectAs('restored'), /another server uses its volumes/);

@@ -8,8 +8,8 @@ import { kmsJobs } from '../../src/kms/start.ts';
 import { entriesOf } from '../../src/platform/database/charges.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { JobRunner } from '../../src/platform/jobs/job-runner.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { waitFor } from '../support/polling.ts';
 import { readFiles } from '../system/chaos/files.ts';
 
 let kms: TestKms;

@@ -216,10 +216,6 @@ export async function decrypt(node: TestNode, key: KeyRecord, ciphertext: Uint8A
   return Buffer.from((await node.kms.backend.use(material, request)).reply.plaintext).toString();
 }
 
-export async function eventually(holds: () => Promise<boolean> | boolean): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 10));
-}
-
 /** Returns the events in the journal of a node, in their order: names and facts. */
 export async function journalled(node: TestNode, name: string): Promise<readonly JsonObject[]> {
   const found: JsonObject[] = [];

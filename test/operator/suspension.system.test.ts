@@ -11,13 +11,14 @@ import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { OTHER, startVolumeSite } from '../ebs/direct/site.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
-import { HsmUser, SUBNETS, waitFor } from '../support/cloudhsm.ts';
+import { HsmUser, SUBNETS } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, draft, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { xksCaller } from '../support/xks.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 import { newOwner } from './custodians/tenant.ts';
@@ -255,7 +256,7 @@ test('no custody answer changes', async () => {
 test('a resumption restores everything, and the tenant finds both actions in its log', async () => {
   assert.match(await command('account', 'resume', 'default', '--yes'), /is resumed.*cancelled until/s);
   for (const { connect } of [ownVolume, volumeUnderKey]) {
-    using client = await waitFor('the volume', () => connect().catch(() => undefined));
+    using client = await waitForSuccess('the volume', () => connect());
     assert.deepEqual(await client.read(0, 4096), Buffer.alloc(4096, 'v'));
   }
   await waitFor('the HSM', canReachHsm);

@@ -19,7 +19,7 @@ import { knownBackups } from '../../src/custody-report/sources/machines/machine.
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../src/platform/jobs/job-runner.ts';
 import { setUp, usualParts } from '../backup/fixture.ts';
-import { until } from '../backup/site.ts';
+import { waitFor } from '../support/polling.ts';
 
 const ignore = () => undefined;
 
@@ -66,7 +66,7 @@ test('nothing is destroyed until the repository has been compared, and a later o
   assert.equal(await backup.mayRemove(), false);
 
   await rename(away, path);
-  await until(() => runner.poll().then(() => ran.includes('destroy')));
+  await waitFor('the job to run', () => runner.poll().then(() => ran.includes('destroy')));
   assert.equal(backup.isDown, true);
   assert.equal(await backup.mayRemove(), true);
 });

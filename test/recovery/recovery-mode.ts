@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../../tools/cluster/checker.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { waitFor } from '../support/polling.ts';
 import { endpointOf } from '../support/server.ts';
 
 export async function startInRecoveryMode(data: string, args: readonly string[]) {
@@ -31,7 +31,7 @@ export async function startInRecoveryMode(data: string, args: readonly string[])
   const stop = async () => void (child.kill('SIGTERM') && (await exited));
   const isSaying = () =>
     callOperator(data, 'GetStatus', {}).catch((error: Error) => /is in recovery mode/.test(error.message));
-  await until('the server is in recovery mode', async () => !isInRecoveryMode || isSaying());
+  await waitFor('the server is in recovery mode', async () => !isInRecoveryMode || isSaying());
   if (isInRecoveryMode) return { data, endpoint, stop, logged: () => log };
   await stop();
   throw new Error(`the server was not held:\n${log}`);

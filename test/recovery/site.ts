@@ -13,9 +13,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../../tools/cluster/checker.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { STORE_SIZE, startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres, type TestPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 
@@ -106,7 +106,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
 /** Resolves when each node serves, with an API process that started `after` that time. */
 export async function untilRecovered(nodes: readonly { data: string; logged(): string }[], after: number) {
   for (const { data, logged } of nodes)
-    await until('the node has recovered', async () => {
+    await waitFor('the node has recovered', async () => {
       assert(
         !/the server is in recovery mode|the API process refused/.test(logged()),
         'The node is in recovery mode, or has stopped.',
@@ -160,7 +160,7 @@ export class Ledger {
   /** Resolves after so many more keys. */
   async grows(by: number): Promise<void> {
     const wanted = this.size + by;
-    await until('keys are created', () => this.size >= wanted);
+    await waitFor('keys are created', () => this.size >= wanted);
   }
 
   async assertKept(kms: KMS): Promise<void> {

@@ -12,9 +12,9 @@ import { after, type TestContext, test } from 'node:test';
 import type { KMS } from '@aws-sdk/client-kms';
 import { HistoryFile } from '../../src/audit-tree/history/history-file.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import type { TestPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -55,7 +55,7 @@ async function timeFailover(t: TestContext, standby: TestPostgres): Promise<Reco
   await site.failOver(standby);
   const promoted = performance.now();
   const secondsUntil = async (what: string, call: (client: KMS) => Promise<unknown>) => {
-    await Promise.all([kms, otherKms].map((client) => until(what, () => call(client).catch(() => false))));
+    await Promise.all([kms, otherKms].map((client) => waitForSuccess(what, () => call(client))));
     return (performance.now() - promoted) / 1000;
   };
   const reads = await secondsUntil('the node serves', (client) => client.listKeys({}));
@@ -77,8 +77,7 @@ test('a restart of PostgreSQL restarts no API process, and leaves no gap', async
   await ledger.round(kms);
   await site.primary().stop('immediate');
   await site.primary().start();
-  for (const each of [kms, otherKms])
-    await until('the node serves', () => each.listKeys({}).catch(() => false));
+  for (const each of [kms, otherKms]) await waitForSuccess('the node serves', () => each.listKeys({}));
   for (const node of site.nodes)
     assert.doesNotMatch(node.logged(), /the API process restarts|the database has lost/);
 });
@@ -136,7 +135,7 @@ test('a kill at each stage of rolling forward is survived', async () => {
     return false;
   };
   await site.failOver(standby);
-  await until('every stage was reached', () => stages.length === 0);
+  await waitFor('every stage was reached', () => stages.length === 0);
   await untilRecovered([first], killed);
   await ledger.round(kms);
   await ledger.assertKept(kms);
@@ -159,16 +158,16 @@ test('a failover that loses only events needs no operator, even if the repositor
     // The first of these recovery points may have been taken before the call.
     for (const _ of [1, 2]) {
       const before = points();
-      await until('a point is written', () => kms.listKeys({}).then(() => points() > before));
+      await waitFor('a point is written', () => kms.listKeys({}).then(() => points() > before));
     }
   });
   renameSync(site.repository, `${site.repository}-away`);
   await site.failOver(standby);
-  await until('the node serves', () => kms.listKeys({}).catch(() => false));
+  await waitForSuccess('the node serves', () => kms.listKeys({}));
   const returned = Date.now();
   renameSync(`${site.repository}-away`, site.repository);
   await untilRecovered([first], returned);
-  await until('keys are created', () =>
+  await waitFor('keys are created', () =>
     ledger.round(kms).then(
       () => true,
       () => false,
@@ -198,10 +197,10 @@ test('recovery points of a writer that no running node has seen are applied only
   await new HistoryFile(first.data).update({ nodes: [] });
   await site.failOver(standby);
   signalApiProcess('SIGKILL');
-  await until('the node is in recovery mode', () =>
+  await waitFor('the node is in recovery mode', () =>
     /the server is in recovery mode.*is a copy/.test(first.logged()),
   );
-  await until('it says so', async () =>
+  await waitFor('it says so', async () =>
     /is in recovery mode/.test((await lockholm(['status', '--data', first.data])).stderr),
   );
   await succeeds('recover', '--yes', '--data', first.data);

@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { recoveryChoicePath } from '../../src/base/files/data-files.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -42,7 +42,7 @@ test('if only events were lost, the node gives up its lease, serves again and re
     process.kill(node.pid, 'SIGSTOP');
   });
   try {
-    await until('the API process has ended', () => apiProcesses().length === 0);
+    await waitFor('the API process has ended', () => apiProcesses().length === 0);
     assert.deepEqual(await sql(standby.url, "SELECT id FROM lockholm.stored_row WHERE tbl = 'node'"), []);
   } finally {
     process.kill(node.pid, 'SIGCONT');
@@ -67,7 +67,7 @@ test('a lost revocation holds the server, also for a new node, until the custodi
   const standby = await site.laggingStandby();
   await kms.disableKey({ KeyId });
   await site.failOver(standby);
-  await until('the node is in recovery mode', async () =>
+  await waitFor('the node is in recovery mode', async () =>
     /is in recovery mode.*lost changes to keys or permissions/.test((await run('status')).stderr),
   );
   await node.stop();

@@ -8,6 +8,7 @@ import { crc32 } from 'node:zlib';
 import type { AnsweredRequest } from '../../src/platform/api/protocol.ts';
 import { errorReply } from '../../src/platform/api/rest-xml/error-reply.ts';
 import { expired } from '../../src/platform/auth/signature-errors.ts';
+import { waitFor } from '../support/polling.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 import { pattern } from './object-file.ts';
@@ -176,7 +177,7 @@ describe('objects', () => {
     assert.equal((await s3('DELETE', '/bucket/again')).status, 204);
     assert.equal((await s3('DELETE', '/bucket/again')).status, 204);
     await refused([404, 'NoSuchKey'], 'GET', '/bucket/again');
-    while (files() > before) await new Promise((resolve) => setTimeout(resolve, 10));
+    await waitFor('the removal of the files', () => files() <= before);
   });
 
   test('always match one of the uploads during concurrent writes and deletes', async () => {

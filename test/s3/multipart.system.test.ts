@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { waitFor } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 import { rounds } from '../support/random.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';

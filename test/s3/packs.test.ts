@@ -8,6 +8,7 @@ import { type Packed, Packs } from '../../src/s3/content/packs.ts';
 import { StorageReclaimer } from '../../src/s3/model/storage/storage-reclaimer.ts';
 import { temporaryDatabase } from '../platform/database/temporary.ts';
 import { openDeletionGuard } from '../support/deletion-guard.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { temporaryFolder } from './object-file.ts';
 
@@ -128,7 +129,7 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
   // As on a full disk once there is some room: the next one that is refused for want of it tries again.
   await writeFile(all.packs.path({ pack: cut }), randomBytes(2 * size));
   reclaimer.compactPacks();
-  while ((await takes(cut)) >= size) await new Promise((resolve) => setTimeout(resolve, 10));
+  await waitFor('the pack to shrink', async () => (await takes(cut)) < size);
   await reclaimer.close();
   await files.close();
 });

@@ -5,7 +5,7 @@ import { type ClientRequest, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import aws4 from 'aws4';
 import { assertDefined } from '../../src/base/ids.ts';
-import { createBackoff } from '../support/polling.ts';
+import { waitFor } from '../support/polling.ts';
 import { partsOf } from '../system/chaos/processes.ts';
 import { type Credentials, readCredentials } from '../system/clients/environment.ts';
 import { type Callee, type S3Reply, s3Caller, send } from './s3-raw.ts';
@@ -135,9 +135,11 @@ export class PausedUploads implements Disposable {
     const keepAlive = setInterval(() => {
       for (const { request } of this.#uploads) request.write(content.subarray(0, 1));
     }, 10_000);
-    const wait = createBackoff();
     try {
-      while (this.#read('io', 'rchar') < expected && this.ended.length === 0) await wait();
+      await waitFor(
+        'the server to read the uploads',
+        () => this.#read('io', 'rchar') >= expected || this.ended.length > 0,
+      );
     } finally {
       clearInterval(keepAlive);
     }

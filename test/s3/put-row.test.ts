@@ -11,6 +11,7 @@ import { StorageReclaimer } from '../../src/s3/model/storage/storage-reclaimer.t
 import { temporaryDatabase } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';
 import { openDeletionGuard } from '../support/deletion-guard.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { temporaryFolder } from './object-file.ts';
 
@@ -51,7 +52,7 @@ test('space written for small objects while the engine was unavailable is reclai
   assert.ok(existsSync(first));
   // As the next write does that finds the disk full.
   reclaimer.compactPacks();
-  while (existsSync(first)) await new Promise((resolve) => setTimeout(resolve, 10));
+  await waitFor('the removal of the first file', () => !existsSync(first));
   await reclaimer.close();
   await packs.close();
 });

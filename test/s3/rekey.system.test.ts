@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { registerRekey } from '../../src/cli/commands/key/rekey.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';
 import { NODES_DATABASE, needsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { startServer } from '../support/server.ts';
 import { type S3Call, s3Caller } from './s3-raw.ts';
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { waitFor } from '../support/cloudhsm.ts';
+import { waitFor } from '../support/polling.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectPut, expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';

@@ -4,10 +4,11 @@ import { renameSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
-import { startSite, until } from '../backup/site.ts';
+import { startSite } from '../backup/site.ts';
 import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { flipped, followRecover, openDatabase, recover, rowsIn, scrub, writeRow } from './estate.ts';
 
 await fileNeedsOneServer('edits the database of one server');
@@ -39,7 +40,8 @@ test('a start repairs the rows that it needs, and a read has its row repaired wi
   for (const row of rowsIn(data)) if (['setting', 'account'].includes(row.table)) damage(row);
   for (const row of [rowOf('key', untouched), rowOf('object', 'untouched')]) damage(row);
   await site.use('data', undefined, TAMPERED);
-  await until(
+  await waitFor(
+    'the untouched key and object to work',
     async () => (await encrypts(untouched)) && (await s3('GET', '/files/untouched')).text === 'old',
   );
   const { AdminEndpoint } = await callOperator(data, 'GetStatus', {});

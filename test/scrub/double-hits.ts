@@ -31,12 +31,15 @@ export interface DoubleHit {
   apply(site: Site, random: Random): Promise<Loss>;
 }
 
-/** Flips one bit of `bytes` wherever a folder has them, and returns the files. */
+/**
+ * Flips one bit of `bytes` wherever a folder has them, and returns the files. By default it skips the files
+ * that a running server removes: unfinished ones, and the empty marker of the newest point.
+ */
 function flipCopies(
   folder: string,
   bytes: Uint8Array,
   random: Random,
-  name = /^(?!partial)/,
+  name = /^(?!partial|end\/)/,
 ): readonly string[] {
   const wrong = flipped(bytes, random.below(8 * bytes.length));
   const hit = filesIn(folder, name).filter((file) => {

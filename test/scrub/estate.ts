@@ -69,15 +69,15 @@ export function rowsIn(data: string): Row[] {
     }));
 }
 
-/** Replaces a row, and returns false if it no longer exists. */
-export function tryWriteRow(data: string, { table, id, version, content, mac }: Row): boolean {
-  using database = openDatabase(data);
+export function updateRow(database: DatabaseSync, { table, id, version, content, mac }: Row): void {
   const sql = 'UPDATE row SET version = ?, content = ?, mac = ? WHERE tbl = ? AND id = ?';
-  return database.prepare(sql).run(version, content, mac, table, id).changes === 1;
+  const { changes } = database.prepare(sql).run(version, content, mac, table, id);
+  assert.equal(changes, 1, `${table} has no row ${id}`);
 }
 
 export function writeRow(data: string, row: Row): void {
-  assert.ok(tryWriteRow(data, row), `${row.table} has no row ${row.id}`);
+  using database = openDatabase(data);
+  updateRow(database, row);
 }
 
 /** Returns a copy of the bytes in which one bit differs. */

@@ -8,7 +8,7 @@ import { stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import type { Suspect } from '../../src/scrub/contract.ts';
 import type { Random } from '../support/random.ts';
-import { flipped, openDatabase, rowsIn, tryWriteRow } from './estate.ts';
+import { flipped, openDatabase, rowsIn, updateRow } from './estate.ts';
 
 interface Target {
   readonly data: string;
@@ -56,16 +56,17 @@ function pickRow({ data, backedUp, random, done }: Target, isWanted: (row: Row) 
 
 function flipRow(target: Target, isWanted: (row: Row) => boolean, columns: readonly (keyof Row)[]): Damage {
   const { below, pick } = target.random;
+  using database = openDatabase(target.data);
+  // Even an idle server replaces and deletes rows of the table `derived`. The write lock keeps it from doing
+  // so between the choice of a row and the damage.
+  database.exec('BEGIN IMMEDIATE');
   const row = pickRow(target, isWanted);
   const column = pick(columns);
   const bytes = column === 'mac' ? row.mac : row.content;
   const value =
     column === 'version' ? row.version ^ (1 << below(32)) : flipped(bytes, below(8 * bytes.length));
-  if (!tryWriteRow(target.data, { ...row, [column]: value })) {
-    // A running server may have deleted the row meanwhile. Any other reason fails the test.
-    assert.ok(!rowsIn(target.data).map(nameOf).includes(nameOf(row)), `${nameOf(row)} was not changed`);
-    return flipRow(target, isWanted, columns);
-  }
+  updateRow(database, { ...row, [column]: value });
+  database.exec('COMMIT');
   return { description: `flipped a bit of the ${column} of ${nameOf(row)}`, repair: repairOf(row) };
 }
 
@@ -84,11 +85,12 @@ export function filesIn(folder: string, name: RegExp): readonly string[] {
 function damageFile(folder: string, name: RegExp, random: Random, repair?: string): Damage {
   const file = random.pick(filesIn(folder, name));
   const path = join(folder, file);
-  const bytes = readFileSync(path);
+  // The marker of the newest point is empty, and a running server may have replaced it since the listing.
+  const bytes = file.startsWith('end/') ? Buffer.alloc(0) : readFileSync(path);
   const way = bytes.length === 0 ? 'deleted' : random.pick(WAYS);
   if (way === 'flipped') writeFileSync(path, flipped(bytes, random.below(8 * bytes.length)), { flag: 'r+' });
   else if (way === 'truncated') truncateSync(path, random.below(bytes.length));
-  else rmSync(path);
+  else rmSync(path, { force: true });
   return { description: `${way} ${file}`, repair: repair ?? `backup: file ${file},`, file };
 }
 

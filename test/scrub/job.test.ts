@@ -13,6 +13,7 @@ import { BACKGROUND_SHARE, Throttle } from '../../src/scrub/throttle.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
 import { silentLog } from '../support/calls.ts';
+import { waitFor } from '../support/polling.ts';
 
 async function setUp(t: TestContext) {
   const { store, destroy } = await temporaryStore();
@@ -33,10 +34,12 @@ async function setUp(t: TestContext) {
       budget: () => 300,
     };
     const running = new ScrubJob({ ...parts, checks: () => checks }, 0).run(stop.signal);
-    for (; !stop.signal.aborted; await delay(5)) {
+    const hasEnded = async () => {
+      if (stop.signal.aborted) return true;
       const pass = (await records.progress()).passes[checks[0]?.name ?? ''];
-      if (pass !== undefined && isDone(pass)) stop.abort();
-    }
+      return pass !== undefined && isDone(pass);
+    };
+    await waitFor('the progress of the pass', hasEnded, { pauseMs: 5 }).finally(() => stop.abort());
     await running;
   }
   return { records, clock, lead };
@@ -144,12 +147,12 @@ test('a wake does not shorten the pause after a costly step, unless an operator 
   const stop = new AbortController();
   const running = job.run(stop.signal);
   try {
-    while (visited.length === 0) await delay(5);
+    await waitFor('the first visit', () => visited.length > 0, { pauseMs: 5 });
     for (let i = 0; i < 5; i++) await delay(5).then(job.wake);
     assert.deepEqual(visited, [0]);
     await records.setRequest({ id: 'now', time: 0, isHurried: true, ignoresBudget: false });
     job.wake();
-    while (visited.length < 6) await delay(5);
+    await waitFor('six visits', () => visited.length >= 6, { pauseMs: 5 });
   } finally {
     stop.abort();
     await running;

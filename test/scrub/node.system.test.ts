@@ -7,11 +7,11 @@ import { after, test } from 'node:test';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
-import { until } from '../backup/site.ts';
 import { type S3Call, s3Caller } from '../s3/s3-raw.ts';
 import { type AnyCall, anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { Estate, flipped, scrub } from './estate.ts';
@@ -44,7 +44,10 @@ const kms = async (name: string, input = {}) =>
 const estate = new Estate({ call, s3, kms });
 await estate.add('first');
 await kms('CreateKey');
-await until(async () => (await callOperator(node.data, 'GetStatus', {})).Backup.IncompletePoints === 0);
+await waitFor(
+  'a complete recovery point',
+  async () => (await callOperator(node.data, 'GetStatus', {})).Backup.IncompletePoints === 0,
+);
 
 const flip = (column: string, bit: number) =>
   `${column} = set_bit(${column}, ${bit}, 1 - get_bit(${column}, ${bit}))`;
@@ -97,9 +100,9 @@ test('damaged rows of the running nodes are written again, although no backup ha
   const running = "tbl IN ('leader', 'node', 'backup-progress')";
   await sql(url, `UPDATE lockholm.stored_row SET ${flip('mac', 99)} WHERE ${running}`);
   const isLeaderRepaired = ({ Name }: { readonly Name: string }) => Name === 'row leader leader';
-  await until(async () =>
+  await waitFor('the repair on the leader', async () =>
     (await callOperator(node.data, 'DescribeScrub', {})).Repairs.some(isLeaderRepaired),
   );
   await requireRepaired();
-  await until(async () => (await call('kms:CreateKey')).status === 200);
+  await waitFor('CreateKey to succeed', async () => (await call('kms:CreateKey')).status === 200);
 });

@@ -12,7 +12,6 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { addPastCalls } from '../../bench/filler.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { messageOf } from '../../src/base/errors.ts';
@@ -23,6 +22,7 @@ import { readRestoredLog } from '../../src/platform/audit/journal/restored-log.t
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeRow } from '../../src/platform/database/row-content.ts';
 import { type Site, startSite } from '../backup/site.ts';
+import { waitFor } from '../support/polling.ts';
 import { type Random, seeded } from '../support/random.ts';
 import { type DoubleHit, doubleHits, VICTIM } from './double-hits.ts';
 import { Estate, followRecover, rowsIn, scrub } from './estate.ts';
@@ -291,6 +291,9 @@ class Game {
       const [head] = findFrames(readFileSync(`${this.#data}/journal/head`));
       return JSON.parse(String(head?.data)).size;
     };
-    while ((await this.#site.newestPoint()).journal.size < sizeOfLog()) await delay(200);
+    await waitFor(
+      'a recovery point with the whole log',
+      async () => (await this.#site.newestPoint()).journal.size >= sizeOfLog(),
+    );
   }
 }

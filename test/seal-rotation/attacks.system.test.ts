@@ -11,13 +11,14 @@ import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { writePermit } from '../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { type Site, startSite, until } from '../backup/site.ts';
+import { type Site, startSite } from '../backup/site.ts';
 import { startVolumeSite } from '../ebs/direct/site.ts';
 import { openStage, underKey } from '../operator/orders/stage.ts';
 import { element, succeeded } from '../support/any-service.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { NbdClient } from '../support/nbd-client.ts';
+import { waitFor } from '../support/polling.ts';
 import { awaitRotation } from './commands.ts';
 
 const rotated = (data: string) => awaitRotation(data, 2);
@@ -103,7 +104,9 @@ test('a copy of the seal from the middle of a rotation opens later backups, with
     await site.use(name);
     const state = async () => (await site.operator<Status>('GetStatus')).HsmClusters[0]?.Hsms[0]?.State;
     if (name === 'restored') await site.operator('PromoteServer', { UpToDate: true });
-    await until(async () => ['active', 'locked'].includes((await state()) ?? ''));
+    await waitFor('the HSM to be active or locked', async () =>
+      ['active', 'locked'].includes((await state()) ?? ''),
+    );
     assert.equal(await state(), 'active');
   };
   await opens('data');
@@ -142,7 +145,7 @@ test('attached volumes, snapshots and uploads outlast a rotation, and what the e
 
   // The earlier row key yields the connection key of an unencrypted volume.
   const plain = volumes[1] ?? assert.fail();
-  await until(() =>
+  await waitFor('the old address to refuse connections', () =>
     NbdClient.open(plain.old, plain.id)
       .then(
         (open) => open[Symbol.dispose](),

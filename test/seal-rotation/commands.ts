@@ -3,7 +3,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import type { SealState } from '../../src/keys/seal/state.ts';
-import { createBackoff } from '../support/polling.ts';
+import { waitFor } from '../support/polling.ts';
 
 export const shareHolders = await Promise.all(
   ['ana', 'ben', 'cho'].map(async (Name) => {
@@ -26,20 +26,20 @@ export async function shareOf(name: string, { Slots }: SealState): Promise<strin
 }
 
 /** Waits until a server answers on the folder with such a state. */
-export async function sealWhen(data: string, holds: (state: SealState) => unknown): Promise<SealState> {
-  for (const pause = createBackoff(); ; await pause()) {
+export function sealWhen(data: string, holds: (state: SealState) => unknown): Promise<SealState> {
+  return waitFor(`a state of the seal for which ${holds}`, async () => {
     const state = await callOperator(data, 'DescribeSeal', {}).catch(() => undefined);
-    if (state !== undefined && holds(state)) return state;
-  }
+    return state !== undefined && Boolean(holds(state)) && state;
+  });
 }
 
 /** Waits until the server serves with this generation of the seal. Its socket answers before its API does. */
-export async function awaitRotation(data: string, generation: number): Promise<SealState> {
-  for (const pause = createBackoff(); ; await pause()) {
+export function awaitRotation(data: string, generation: number): Promise<SealState> {
+  return waitFor(`generation ${generation} of the seal`, async () => {
     const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
-    if (status === undefined || status.Endpoint === '') continue;
-    if (status.SealState.Generation === generation && !status.SealState.Rotating) return status.SealState;
-  }
+    if (status === undefined || status.Endpoint === '') return undefined;
+    return status.SealState.Generation === generation && !status.SealState.Rotating && status.SealState;
+  });
 }
 
 export async function sendShares(data: string, ...names: readonly string[]): Promise<void> {

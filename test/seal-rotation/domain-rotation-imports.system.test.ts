@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { domainKeyOf } from '../../src/keys/engine/protocol/token-header.ts';
 import { importKeyTable } from '../../src/kms/material/import-keys.ts';
 import { rotationStatus, scheduleRotation } from '../../src/seal-rotation/domain-keys/rotation.ts';
-import { call, eventually, startSingleNode } from '../operator/node.ts';
+import { call, startSingleNode } from '../operator/node.ts';
+import { waitFor } from '../support/polling.ts';
 import { oaep } from '../support/wrapping.ts';
 
 test('an import key outlives the rotation of the domain key', async () => {
@@ -24,7 +25,7 @@ test('an import key outlives the rotation of the domain key', async () => {
     };
     await node.rows.commit(scheduleRotation(node.parts.clock.now(), node.domain.inForce.currentKey));
     node.jobs();
-    await eventually(async () => (await rotationStatus(node.rows)) === undefined);
+    await waitFor('the rotation to end', async () => (await rotationStatus(node.rows)) === undefined);
     assert.equal(node.domain.inForce.keys.length, 1);
     const [row] = await node.rows.scan(importKeyTable, '', { limit: 9 });
     assert.equal(row && domainKeyOf(Buffer.from(row.value.token, 'base64')), 2);

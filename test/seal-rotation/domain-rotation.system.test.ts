@@ -14,16 +14,9 @@ import { joinChanges } from '../../src/platform/database/table.ts';
 import { rotationStatus, scheduleRotation } from '../../src/seal-rotation/domain-keys/rotation.ts';
 import { beginDueRotation } from '../../src/seal-rotation/domain-keys/rotation-schedule.ts';
 import { tokenOf, tokenTables } from '../../src/seal-rotation/domain-keys/token-rows.ts';
-import {
-  ACCOUNT,
-  createKey,
-  decrypt,
-  encrypt,
-  eventually,
-  startNode,
-  type TestNode,
-} from '../operator/node.ts';
+import { ACCOUNT, createKey, decrypt, encrypt, startNode, type TestNode } from '../operator/node.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -40,7 +33,8 @@ async function tokensByDomainKey(node: TestNode): Promise<Record<number, number>
 
 const begin = (node: TestNode) =>
   node.rows.commit(scheduleRotation(node.parts.clock.now(), node.domain.inForce.currentKey));
-const done = (node: TestNode) => eventually(async () => (await rotationStatus(node.rows)) === undefined);
+const done = (node: TestNode) =>
+  waitFor('the rotation to end', async () => (await rotationStatus(node.rows)) === undefined);
 
 describe('the rotation of the domain key', () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -109,7 +103,11 @@ describe('the rotation of the domain key', () => {
     // Killed when some pages are done.
     const endLoad = await under();
     const runner = node.jobs();
-    await eventually(async () => ((await rotationStatus(node.rows))?.rewrapped ?? 0) >= 200);
+    await waitFor(
+      '200 rewrapped keys',
+      async () => ((await rotationStatus(node.rows))?.rewrapped ?? 0) >= 200,
+      { pauseMs: 10 },
+    );
     await runner.stop();
     const status = await rotationStatus(node.rows);
     assert.equal(status?.phase, 're-encrypt');
@@ -197,7 +195,10 @@ describe('the rotation of the domain key', () => {
     await overwriteRow(node.rows, 'material', damaged.id, value);
     await begin(node);
     node.jobs();
-    await eventually(async () => ((await rotationStatus(node.rows))?.failures ?? 0) > 0);
+    await waitFor(
+      'a failure of the rotation',
+      async () => ((await rotationStatus(node.rows))?.failures ?? 0) > 0,
+    );
     assert.match(node.logged.join('\n'), /TokenError/);
     assert.equal(node.domain.inForce.keys.length, 2);
     assert.deepEqual(await tokensByDomainKey(node), { 1: 1, 2: 4 });

@@ -10,16 +10,9 @@ import { StoreError } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
 import { encodeState, readState } from '../../src/seal-rotation/domain-keys/state-row.ts';
-import {
-  ACCOUNT,
-  createKey,
-  decrypt,
-  encrypt,
-  eventually,
-  startNode,
-  type TestNode,
-} from '../operator/node.ts';
+import { ACCOUNT, createKey, decrypt, encrypt, startNode, type TestNode } from '../operator/node.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { waitFor } from '../support/polling.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -203,7 +196,7 @@ describe('the domain state of a server', () => {
     };
     await fill();
     assert.ok(node.journal.lastSegment > 0);
-    await eventually(async () => (await stateEvents(node)).length === 2);
+    await waitFor('two events of the state', async () => (await stateEvents(node)).length === 2);
     assert.deepEqual((await stateEvents(node)).at(-1), { epoch: 1, reason: 'confirmed' });
     const before = node.journal.size;
     await fill();
@@ -227,7 +220,10 @@ describe('the domain state of a server', () => {
       clock.time += 0.9 * DAY_MS;
       for (let n = 0; n < 8; n += 1)
         await second.journal.append(encodeServerEvent(second.parts, 'Filler', { n }));
-      await eventually(async () => (await stateEvents(second)).at(-1)?.reason === 'confirmed');
+      await waitFor(
+        'the confirmation of the state',
+        async () => (await stateEvents(second)).at(-1)?.reason === 'confirmed',
+      );
     }
     assert.ok(second.journal.first > 4, 'retention removed the state’s first entries');
     await second.stop();

@@ -13,10 +13,10 @@ import type { Table } from '../../src/platform/database/table.ts';
 import { BucketKey } from '../../src/s3/envelope/bucket-key.ts';
 import { bucketTable, objectTable, s3RootTable } from '../../src/s3/index.ts';
 import type { DomainDescription } from '../../src/seal-rotation/operations/describe-domain.ts';
-import { until } from '../backup/site.ts';
 import { startVolumeSite } from '../ebs/direct/site.ts';
 import { element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { awaitRotation } from './commands.ts';
 
 const site = await startVolumeSite();
@@ -127,7 +127,7 @@ test('a renewal that cannot finish is reported, survives a kill, and renews noth
   await site.server().kill();
   renameSync(path('away'), path('repo'));
   await site.use('data');
-  await until(async () => (await pendingRenewal()) === undefined);
+  await waitFor('the renewal to end', async () => (await pendingRenewal()) === undefined);
 
   assert.equal((await stored(s3RootTable)).length, 3);
   assert.deepEqual(

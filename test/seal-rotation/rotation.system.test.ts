@@ -15,12 +15,13 @@ import { recordSealUser, usersNotePath } from '../../src/keys/seal/owner.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeState } from '../../src/seal-rotation/domain-keys/state-row.ts';
-import { startSite, until } from '../backup/site.ts';
+import { startSite } from '../backup/site.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
 import { HsmUser, ZONES } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { waitFor } from '../support/polling.ts';
 import { rounds } from '../support/random.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
 import { awaitRotation, sealWhen } from './commands.ts';
@@ -59,7 +60,8 @@ async function encryptUnder(KeyId: string): Promise<void> {
   ciphertexts.push((await kms('Encrypt', { KeyId, Plaintext: 'a2VwdA==' })).CiphertextBlob);
 }
 const connected = () =>
-  until(
+  waitFor(
+    'the key store to connect',
     async () => (await kms('DescribeCustomKeyStores')).CustomKeyStores[0].ConnectionState === 'CONNECTED',
   );
 async function nothingIsLost(): Promise<void> {
@@ -67,7 +69,8 @@ async function nothingIsLost(): Promise<void> {
   await site.operator('CreateCheckpoint');
   await connected();
   for (const CiphertextBlob of ciphertexts) {
-    await until(
+    await waitFor(
+      'the key store to answer',
       async () => !/CloudHsm|Unavailable/.test((await site.call('kms:Decrypt', { CiphertextBlob })).text),
     );
     assert.equal((await kms('Decrypt', { CiphertextBlob })).Plaintext, 'a2VwdA==');

@@ -23,12 +23,12 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { callUnchecked } from '../../src/cli/client/operator-client.ts';
-import { until } from '../backup/site.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { freeAddress } from '../support/free-address.ts';
+import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { createToken, tokenPrograms } from '../support/tokens.ts';
@@ -219,7 +219,7 @@ for (const kind of ['softhsm-cbc', 'nss'] as const)
       const marked = statSync(join(data, 'seal-pin-refused')).mtimeMs;
       await sendShares(data, 'ana', 'ben');
       await sealWhen(data, () => existsSync(join(data, 'api-lock.pid')));
-      await until(() =>
+      await waitFor('the server to answer', () =>
         site.operator('GetStatus').then(
           () => true,
           () => false,
@@ -264,7 +264,7 @@ test('a TPM seals the data, and a copy of the folder stays sealed without it', a
     await once(tpm, 'exit');
     rmSync(state, { recursive: true });
   });
-  await until(async () => existsSync(socket) && existsSync(`${socket}.ctrl`));
+  await waitFor('the sockets of the TPM', async () => existsSync(socket) && existsSync(`${socket}.ctrl`));
   const site = await startSealed(t, { TPM2TOOLS_TCTI: `swtpm:path=${socket}` });
   await site.shell(blocks('Auto-unseal with a TPM', 'sh'));
   site.configure(blocks('Auto-unseal with a TPM', 'yaml'));

@@ -8,7 +8,6 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as wait } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { systemClock } from '../../src/base/clock.ts';
@@ -30,6 +29,7 @@ import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '..
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -65,13 +65,6 @@ const admin = async (node: TestServer, path: string) => fetch(`${(await status(n
 const roles = async () =>
   (await stateOf(a)) === 'leader' ? { leader: a, follower: b } : { leader: b, follower: a };
 const Plaintext = Buffer.from('hello');
-
-async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  for (let tries = 0; !(await isTrue()); tries++) {
-    assert.ok(tries < 600, `never true: ${isTrue}`);
-    await wait(200);
-  }
-}
 
 /** The supervisor is frozen too, or it would restart the engines. */
 function freeze({ pid }: TestServer): void {
@@ -141,7 +134,7 @@ test('nodes that start together share one claim to the bucket, and count what th
   await put(b, 'small', 1);
   await put(a, 'large', 90_000);
   assert.equal((await api(b).request('s3', '/papers/large')).length, 90_000);
-  await until(() =>
+  await waitFor('the quota to refuse an object', () =>
     put(b, 'small', 20_000).then(
       () => false,
       (error) => /QuotaExceeded/.test(error.message),
@@ -159,7 +152,7 @@ test('the key of a bucket leaves the memory of another node when the bucket is d
   async function openKeys(): Promise<string | undefined> {
     const { length } = counts();
     for (const pid of processesOf(other.pid, 'server/api-process/main')) process.kill(pid, 'SIGUSR2');
-    await until(() => counts().length > length);
+    await waitFor('another count', () => counts().length > length);
     return counts().at(-1);
   }
   await api(a).request('s3', '/brief', { method: 'PUT' });
@@ -180,19 +173,26 @@ test('a frozen leader is replaced, its job is finished, and it follows after the
   const before = await domain();
   await callOperator(follower.data, 'RotateDomainKey', {});
   // The leader now waits for 15 seconds, and would then retire the old key.
-  await until(async () => (await domain()).Rotation?.Phase === 'settle');
+  await waitFor(
+    'the phase settle of the rotation',
+    async () => (await domain()).Rotation?.Phase === 'settle',
+    { pauseMs: 200 },
+  );
   freeze(leader);
   await kms(follower).decrypt({ CiphertextBlob });
-  await until(async () => (await domain()).Rotation === undefined);
+  await waitFor('the rotation to end', async () => (await domain()).Rotation === undefined);
   assert.deepEqual((await status(follower)).Nodes?.map(({ State }) => State).sort(), ['leader', 'silent']);
   assert.ok((await problemsOf(follower)).includes('NodeLost'));
   const later = (await kms(follower).createKey({})).KeyMetadata?.KeyId;
   thaw();
-  await until(async () => (await stateOf(leader)) === 'running');
-  await until(async () => !(await problemsOf(follower)).includes('NodeLost'));
+  await waitFor('the former leader to run', async () => (await stateOf(leader)) === 'running');
+  await waitFor(
+    'the problem NodeLost to end',
+    async () => !(await problemsOf(follower)).includes('NodeLost'),
+  );
   await kms(leader).decrypt({ CiphertextBlob });
   await kms(leader).encrypt({ KeyId: later, Plaintext });
-  await until(() => leader.logged().includes('no longer leads'));
+  await waitFor('the leader to step down', () => leader.logged().includes('no longer leads'));
   const { Epoch, Keys } = await domain();
   assert.deepEqual([Epoch, Keys.length], [before.Epoch + 2, 1]);
 });
@@ -256,7 +256,7 @@ test('a node whose clock is two minutes ahead is not ready, and refuses calls', 
     .add({ data, env: { NODE_OPTIONS, CLOCK_AHEAD_MS: '120000' } })
     .catch(() => undefined);
   const ahead = { data } as TestServer;
-  await until(() =>
+  await waitFor('the endpoint of the node that is ahead', () =>
     status(ahead).then(
       ({ Endpoint }) => Endpoint !== '',
       () => false,
@@ -276,7 +276,7 @@ test('a node whose clock is two minutes ahead is not ready, and refuses calls', 
 });
 
 test('an approval is spent once, and any node exports and discards the archive of an order', async () => {
-  await until(async () => [await stateOf(a), await stateOf(b)].includes('leader'));
+  await waitFor('a leader', async () => [await stateOf(a), await stateOf(b)].includes('leader'));
   const { leader, follower } = await roles();
   const body = 'long'.repeat(300_000);
   await api(a).request('s3', '/papers/long', { method: 'PUT', body });
@@ -301,7 +301,10 @@ test('an approval is spent once, and any node exports and discards the archive o
   await runApproved(follower.data, 'ProduceOrder', order);
   await assert.rejects(waitForArchive(follower.data, order.OrderId), /broken.*The server retries/);
   await sql(database, 'ALTER TABLE lockholm.order_archive DROP CONSTRAINT broken');
-  await until(async () => (await describeOrder(follower.data, order.OrderId)).State === 'produced');
+  await waitFor(
+    'the order to be produced',
+    async () => (await describeOrder(follower.data, order.OrderId)).State === 'produced',
+  );
   const decrypter = new Decrypter();
   decrypter.addIdentity(identity);
   const archive = Buffer.concat(await Array.fromAsync(readArchive(follower.data, order.OrderId)));
@@ -342,7 +345,10 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   // The sandbox would refuse the mark.
   const env = { NODE_OPTIONS, FROZEN_MARK, LOCKHOLM_SANDBOX: 'off' };
   const hanging = cluster.add({ args: ['--seal', rotating], env });
-  await until(() => existsSync(FROZEN_MARK) && readFileSync(FROZEN_MARK).length > 0);
+  await waitFor(
+    'the mark of the frozen process',
+    () => existsSync(FROZEN_MARK) && readFileSync(FROZEN_MARK).length > 0,
+  );
   const pid = Number(readFileSync(FROZEN_MARK, 'utf8'));
   const probes = await freeAddress();
   const starts = Promise.all([
@@ -351,9 +357,9 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   ]);
   const reason = async () =>
     (await (await fetch(`http://${probes}/readyz`).catch(() => undefined))?.text()) ?? '';
-  await until(async () => (await reason()).includes(`lockholm process ${pid} on`)).finally(() =>
-    process.kill(pid, 'SIGKILL'),
-  );
+  await waitFor('the reason to name the process', async () =>
+    (await reason()).includes(`lockholm process ${pid} on`),
+  ).finally(() => process.kill(pid, 'SIGKILL'));
   const [c, d] = await starts;
   for (const node of [c, d]) await kms(node).decrypt({ CiphertextBlob });
   assert.deepEqual(readFileSync(rotating), installed);

@@ -12,10 +12,10 @@ import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/base/ids.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { allowOnDemandBackups, startProcess, type TestServer } from '../support/server.ts';
@@ -103,9 +103,9 @@ test('with store-size, a flood of allowed calls is throttled before the database
   assert.ok(!(await problemsOf(a)).includes('StoreSizeUnknown'));
   await flood();
   await reloadB('audit-budget: 1MiB\nstore-size: 1MiB');
-  await until(async () => (await problemsOf(b)).includes('DiskLow'));
+  await waitFor('the problem DiskLow', async () => (await problemsOf(b)).includes('DiskLow'));
   assert.ok((await problemsOf(b)).includes('UploadsRefused'));
-  await until(() =>
+  await waitFor('the throttling of calls', () =>
     flood().then(
       () => false,
       ({ name }: Error) => name === 'ThrottlingException',

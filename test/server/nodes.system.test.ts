@@ -9,9 +9,9 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
 import { SHORT_WAIT, startNodes } from '../support/nodes.ts';
+import { waitFor } from '../support/polling.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
@@ -137,7 +137,7 @@ test('without the database, calls get 503 and readiness fails, until it is back'
   assert.match(wait.stderr, /not ready after 1 s: the database does not answer/);
   await postgres.start();
   // The nodes first check that the database has lost nothing.
-  await until('the node is healthy', async () => (await fetch(`${a.endpoint}/healthz`)).status === 200);
+  await waitFor('the node is healthy', async () => (await fetch(`${a.endpoint}/healthz`)).status === 200);
   await onA.encrypt({ KeyId: 'alias/first', Plaintext });
 });
 

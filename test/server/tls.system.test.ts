@@ -7,7 +7,6 @@ import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type SecureVersion } from 'node:tls';
 import {
   CompleteMultipartUploadCommand,
@@ -24,6 +23,7 @@ import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { lockholm } from '../support/command-line.ts';
+import { waitFor } from '../support/polling.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 
@@ -100,10 +100,10 @@ test('a configured certificate is used, and reloaded when it changes', async () 
     await useIt(server, ca);
     const first = await shown(server, ca);
     writeFileSync(cert, 'no certificate');
-    while (!server.logged().includes('was not renewed')) await delay(50);
+    await waitFor('the report of the failed renewal', () => server.logged().includes('was not renewed'));
     assert.equal(await shown(server, ca), first);
     issue();
-    while ((await shown(server, ca)) === first) await delay(50);
+    await waitFor('the new certificate', async () => (await shown(server, ca)) !== first);
   } finally {
     await server.stop();
   }

@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { indexesOf } from '../../src/audit-tree/rebuild-indexes.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
@@ -20,7 +19,6 @@ import { allTables, tables } from '../../src/operator/subsystems.ts';
 import { principalOf } from '../../src/platform/service/definition.ts';
 import type { TokenRow } from '../../src/seal-rotation/domain-keys/token-rows.ts';
 import { tokenOf, tokenTables } from '../../src/seal-rotation/domain-keys/token-rows.ts';
-import type { DomainDescription } from '../../src/seal-rotation/operations/describe-domain.ts';
 import { services } from '../../src/service-registry/index.ts';
 import { ALLOW_ALL, IAM, type Sample, SECRET } from '../platform/auth/sample-requests.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
@@ -35,6 +33,7 @@ import {
 import { startHypervisor } from '../support/attestation.ts';
 import { lockholm } from '../support/command-line.ts';
 import { NODES_DATABASE, needsOneServer } from '../support/one-server.ts';
+import { waitFor } from '../support/polling.ts';
 import { sql } from '../support/postgres.ts';
 import { allowOnDemandBackups, startServer, type TestServer } from '../support/server.ts';
 import { eventBytes } from '../system/chaos/files.ts';
@@ -242,12 +241,11 @@ test('every read has the same outcome after the domain key has been rotated and 
     [],
   );
   await callOperator(server.data, 'RotateDomainKey', {});
-  let domain: DomainDescription;
-  do {
-    await setTimeout(500);
-    domain = await callOperator(server.data, 'DescribeDomain', {});
-    assert.equal(domain.Rotation?.FailedRuns ?? 0, 0, server.logged());
-  } while (domain.Rotation !== undefined);
+  const domain = await waitFor('the rotation to end', async () => {
+    const described = await callOperator(server.data, 'DescribeDomain', {});
+    assert.equal(described.Rotation?.FailedRuns ?? 0, 0, server.logged());
+    return described.Rotation === undefined && described;
+  });
   for (const { name: table } of tokenTables(tables))
     for (const { value } of await storedRows(table))
       assert.equal(domainKeyOf(tokenOf(value as TokenRow)), domain.CurrentKey, table);
@@ -286,7 +284,7 @@ test(
 test(
   'a restore has every row and file, and refuses every operation until the account is resumed',
   needsOneServer('restores a data folder'),
-  async (t) => {
+  async () => {
     const backup = join(folder, 'backup');
     const data = join(folder, 'restored');
     for (const args of [
@@ -306,13 +304,14 @@ test(
     // The sample requests go to this address, with the credentials in the old folder.
     const old = server;
     await old.kill();
-    while (
-      await fetch(old.endpoint).then(
-        () => true,
-        () => false,
-      )
-    )
-      await setTimeout(50, undefined, { signal: t.signal });
+    await waitFor(
+      'the old server to stop',
+      async () =>
+        !(await fetch(old.endpoint).then(
+          () => true,
+          () => false,
+        )),
+    );
     const restored = await startServer({ data, listen: new URL(old.endpoint).host, args: ['--dev'] });
     server = { ...restored, stop: () => restored.stop().finally(old.stop) };
     for (const { name: service, operations } of services)

@@ -27,6 +27,7 @@ import { type AwsCredentials, credentialsIn, parseSection } from '../../src/plat
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { type BucketSettings, parseBucketUrl } from '../../src/platform/bucket/settings.ts';
 import { reservePorts } from './free-address.ts';
+import { waitForSuccess } from './polling.ts';
 import { startProcess } from './server.ts';
 
 const BUCKET = 'upstream';
@@ -61,20 +62,20 @@ async function useStore(endpoint: string, file: string, stop: () => Promise<unkn
     },
   };
   const client = new BucketClient(store.newPrefix());
-  for (const deadline = Date.now() + 120_000; ; await sleep(200)) {
-    try {
-      await s3.send(new CreateBucketCommand({ Bucket: BUCKET })).catch((error) => {
-        if (!error.name.startsWith('BucketAlready')) throw error;
-      });
-      await client.checkAccess();
-      client.close();
-      return store;
-    } catch (error) {
-      if (Date.now() < deadline) continue;
-      await store.stop();
-      throw error;
-    }
+  const createBucket = async () => {
+    await s3.send(new CreateBucketCommand({ Bucket: BUCKET })).catch((error) => {
+      if (!error.name.startsWith('BucketAlready')) throw error;
+    });
+    await client.checkAccess();
+  };
+  try {
+    await waitForSuccess('the object store to have a bucket', createBucket);
+  } catch (error) {
+    await store.stop();
+    throw error;
   }
+  client.close();
+  return store;
 }
 
 /** Where a store lives that keeps its data when it stops. The port comes from `reservePorts`. */

@@ -33,11 +33,12 @@ import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../src/platform/jobs/job-runner.ts';
 import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
-import { ADMIN, HSM_PORT, SUBNETS, waitFor, ZONES } from './cloudhsm.ts';
+import { ADMIN, HSM_PORT, SUBNETS, ZONES } from './cloudhsm.ts';
 import type { CustomerCa } from './customer-ca.ts';
 import { startEngines } from './engines.ts';
 import { openJournal } from './journal.ts';
 import { ACCOUNT, root } from './kms.ts';
+import { waitFor } from './polling.ts';
 import { openTestStore } from './store-threads.ts';
 
 const REGION = assertDefined(parseRegion('us-east-1'), 'Region');

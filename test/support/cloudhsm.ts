@@ -28,13 +28,12 @@ import type { HsmErrorCode } from '../../src/keys/hsm/protocol/errors.ts';
 import { ALPN } from '../../src/keys/hsm/protocol/messages.ts';
 import { type Reachable, readCredentials } from '../system/clients/environment.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
-import { createBackoff } from './polling.ts';
+import { waitFor } from './polling.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];
 export const ZONES = ['us-east-1a', 'us-east-1b'] as const;
 export const HSM_PORT = 2223;
-const TIMEOUT_MS = 120_000;
 
 export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
   new CloudHSMV2Client({
@@ -42,18 +41,6 @@ export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
     region: 'us-east-1',
     credentials: readCredentials(server.credentialsFile),
   });
-
-/** Polls until `look` returns a value other than undefined or false. */
-export async function waitFor<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
-  const deadline = Date.now() + TIMEOUT_MS;
-  const pause = createBackoff();
-  for (;;) {
-    const seen = await look();
-    if (seen !== undefined && seen !== false) return seen;
-    if (Date.now() > deadline) return assert.fail(`timed out waiting for ${what}`);
-    await pause();
-  }
-}
 
 /** Members of CreateCluster that replace the defaults here. */
 type More = { readonly [K in keyof CreateClusterCommandInput]?: CreateClusterCommandInput[K] | undefined };

@@ -1,19 +1,17 @@
 /** A cluster of real HSMs with a customer's CA, an administrator and a crypto user, in a temporary folder. */
-import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { makePair } from '../../src/base/processes/socket-pair.ts';
 import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { unlock } from '../../src/keys/hsm/client/unlock.ts';
 import type { HsmState } from '../../src/keys/hsm/protocol/values.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 import { HostedHsm, type HsmPlan } from './hsm-host.ts';
+import { waitFor } from './polling.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const ALICE = { user: 'alice', password: 'alice-password' };
-const TIMEOUT_MS = 120_000;
 
 /** All clusters of a test file have the same CA. */
 const sharedCa: CustomerCa = makeCustomerCa();
@@ -94,19 +92,11 @@ export class TestCluster {
   }
 
   async reaches(hsm: HostedHsm, state: HsmState): Promise<void> {
-    await this.until(async () => (await hsm.describe()).state === state, `${hsm.plan.hsmId} is ${state}`);
+    await waitFor(`${hsm.plan.hsmId} is ${state}`, async () => (await hsm.describe()).state === state);
   }
 
   async live(hsm: HostedHsm, other: string): Promise<void> {
-    await this.until(async () => (await hsm.describe()).online.includes(other), `${other} is live`);
-  }
-
-  async until(holds: () => Promise<boolean>, what: string): Promise<void> {
-    const end = performance.now() + TIMEOUT_MS;
-    while (!(await holds())) {
-      assert.ok(performance.now() < end, `not in time: ${what}`);
-      await wait(10);
-    }
+    await waitFor(`${other} is live`, async () => (await hsm.describe()).online.includes(other));
   }
 
   /** The HSM may be of another cluster. */

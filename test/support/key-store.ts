@@ -1,16 +1,15 @@
 /** KMS with a cluster of two real HSMs, which has an administrator and the crypto user `kmsuser`. */
 
 import assert from 'node:assert/strict';
-import { setTimeout as wait } from 'node:timers/promises';
 import { certificateFingerprint, parseCertificate } from '../../src/keys/hsm/protocol/chain.ts';
 import type { HsmCluster } from '../../src/kms/model/hsm-clusters.ts';
 import { ADMIN, TestCluster } from './hsm-cluster.ts';
 import type { HostedHsm } from './hsm-host.ts';
 import { startKms, type TestKms } from './kms.ts';
+import { waitFor } from './polling.ts';
 import { WITHOUT_BACKUPS } from './without-backups.ts';
 
 export const PASSWORD = 'kmsuser-password-1';
-const TIMEOUT_MS = 120_000;
 
 export interface Shown {
   readonly ConnectionState: string;
@@ -82,16 +81,18 @@ export class TestKeyStore {
   }
 
   /** Advances the clock and runs due jobs until the store is in that state. */
-  async settles(id: string, expected: string): Promise<Shown> {
-    const end = performance.now() + TIMEOUT_MS;
-    for (;;) {
+  settles(id: string, expected: string): Promise<Shown> {
+    const hasSettled = async () => {
       await this.kms.runJobs();
       const shown = await this.show(id);
       if (shown.ConnectionState === expected) return shown;
-      assert.ok(performance.now() < end, `${JSON.stringify(shown)} and not ${expected}`);
       this.kms.clock.time += 5_000;
-      await wait(50);
-    }
+      return undefined;
+    };
+    return waitFor(`the key store to be ${expected}`, hasSettled, {
+      pauseMs: 50,
+      describe: () => this.show(id),
+    });
   }
 
   async show(id: string): Promise<Shown> {

@@ -14,12 +14,12 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { debianRoot } from './debian.ts';
 import { Disk } from './disks.ts';
 import type { Run } from './documents.ts';
 import { blockWith } from './documents.ts';
 import { builtPackage } from './package.ts';
+import { waitFor } from './polling.ts';
 import { requireNamespaces } from './programs.ts';
 
 /** The Debian packages of a small server. */
@@ -308,13 +308,15 @@ export class Machine {
     );
   }
 
-  /** Repeats a script until it succeeds, and returns its standard output. Fails after about three minutes. */
+  /** Repeats a script until it succeeds, and returns its standard output. */
   async waitFor(script: string, options?: RunOptions): Promise<string> {
-    for (const deadline = Date.now() + 180_000; Date.now() < deadline; await delay(500)) {
-      const { code, stdout } = await this.attempt(script, options);
-      if (code === 0) return stdout;
-    }
-    return this.run(script, options);
+    const succeeds = async () => {
+      const outcome = await this.attempt(script, options);
+      return outcome.code === 0 && outcome;
+    };
+    // One more run gives the output of the failure, and the machine's log.
+    const describe = () => this.run(script, options).catch(String);
+    return (await waitFor(script, succeeds, { pauseMs: 500, describe })).stdout;
   }
 
   async install(): Promise<void> {

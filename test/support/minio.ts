@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { retry } from '../../src/base/scheduling/retry.ts';
 import { programEnvironment } from './environment.ts';
 import { reservePorts } from './free-address.ts';
 import type { Store } from './migration.ts';
+import { waitFor } from './polling.ts';
 import { findProgram } from './programs.ts';
 
 const credentials = { accessKeyId: 'minio-root', secretAccessKey: 'minio-secret' };
@@ -33,10 +33,10 @@ export async function startMinio(): Promise<Store & { stop(): Promise<void> }> {
     },
   );
   const endpoint = `http://${address}`;
-  const requireReady = async () => {
-    if (!(await fetch(`${endpoint}/minio/health/cluster`)).ok) throw new Error('MinIO is not ready');
-  };
-  await retry(requireReady, { isTransient: () => minio.exitCode === null, pauseMs: 200 });
+  await waitFor('MinIO to be ready', async () => {
+    if (minio.exitCode !== null) throw new Error('MinIO ended before it was ready');
+    return (await fetch(`${endpoint}/minio/health/cluster`).catch(() => undefined))?.ok;
+  });
   return {
     endpoint,
     credentials,

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { waitFor } from './polling.ts';
 
 export interface Nginx {
   /** The master process. */
@@ -71,10 +71,10 @@ export async function startNginx(options: NginxOptions): Promise<Nginx> {
     log += chunk;
   });
   // nginx writes this file once it listens.
-  while (!existsSync(join(folder, 'nginx.pid'))) {
+  await waitFor('nginx to listen', () => {
     assert.equal(nginx.exitCode, null, log);
-    await sleep(20);
-  }
+    return existsSync(join(folder, 'nginx.pid'));
+  });
   const caFile = authorityPath(folder);
   return {
     pid: nginx.pid ?? 0,

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { chownSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { reservePorts } from './free-address.ts';
+import { waitFor } from './polling.ts';
 import { postgresFolder } from './programs.ts';
 
 export const POSTGRES_PASSWORD = 'secret-of-the-database';
@@ -74,10 +74,11 @@ export async function waitForDatabase(url: string, child: ChildProcess): Promise
   child.stderr?.on('data', (chunk) => {
     output = `${output}${chunk}`.slice(-2000);
   });
-  while (!(await sql(url, 'SELECT 1').catch(() => false))) {
+  const acceptsStatements = () => {
     if (child.exitCode !== null) throw new Error(`The database did not start: ${output}`);
-    await delay(50);
-  }
+    return sql(url, 'SELECT 1').catch(() => false);
+  };
+  await waitFor('the database to start', acceptsStatements, { pauseMs: 50, describe: () => output });
 }
 
 /**

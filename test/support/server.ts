@@ -10,6 +10,7 @@ import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.
 import { partsOf, survivors } from '../system/chaos/processes.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { NODES_DATABASE } from './one-server.ts';
+import { waitFor } from './polling.ts';
 
 export interface TestServer {
   readonly endpoint: string;
@@ -198,14 +199,13 @@ export function endpointOf(child: ChildProcess): Promise<string> {
 const HEALTHY_WITHIN_MS = 60_000;
 
 async function healthy(endpoint: string, child: ChildProcess): Promise<void> {
-  const deadline = Date.now() + HEALTHY_WITHIN_MS;
   let output = '';
-  while (child.exitCode === null) {
+  const isHealthy = async () => {
+    if (child.exitCode !== null) throw new Error('the server ended before it was healthy');
     const response = await fetch(`${endpoint}/healthz`).catch(() => undefined);
     output = (await response?.text().catch(() => undefined)) ?? output;
-    if (response?.status === 200) return;
-    if (Date.now() > deadline) throw new Error(`the server did not become healthy: ${output}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error('the server ended before it was healthy');
+    return response?.status === 200;
+  };
+  const options = { timeoutMs: HEALTHY_WITHIN_MS, pauseMs: 20, describe: () => output };
+  await waitFor('the server to be healthy', isHealthy, options);
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { waitFor } from './cloudhsm.ts';
+import { waitFor, waitForSuccess } from './polling.ts';
 import { findModule } from './tokens.ts';
 
 export const tpmPrograms = ['swtpm', 'dbus-daemon', 'tpm2-abrmd', 'tpm2_ptool'] as const;
@@ -39,7 +39,7 @@ export async function startTpmToken() {
   start('dbus-daemon', '--session', '--nofork', `--address=${environment.DBUS_SESSION_BUS_ADDRESS}`);
   await waitFor('the sockets', async () => [tpm, `${tpm}.ctrl`, bus].every((path) => existsSync(path)));
   start('tpm2-abrmd', '--session', '--allow-root', `--tcti=swtpm:path=${tpm}`);
-  await waitFor('the TPM', () => Promise.try(run, 'tpm2_getrandom', '1').catch(() => undefined));
+  await waitForSuccess('the TPM', () => Promise.try(run, 'tpm2_getrandom', '1'));
   run('tpm2_ptool', 'init', '--transient-parent=tpm2-tools-ecc-default');
   run('tpm2_ptool', 'addtoken', '--pid=1', `--label=${LABEL}`, `--sopin=${PIN}`, `--userpin=${PIN}`);
   const pinFile = join(folder, 'pin');

@@ -12,12 +12,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Witness } from '../../src/audit-verifier/log/witnesses.ts';
 import { parseNote, signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { openStoredLog } from '../../src/cli/commands/audit/stored-log.ts';
 import { freeAddress } from './free-address.ts';
+import { waitFor } from './polling.ts';
 import { findProgram } from './programs.ts';
 
 const run = promisify(execFile);
@@ -43,7 +43,7 @@ export async function startWitness(name = 'witness.example'): Promise<TestWitnes
   await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', 'key'], { cwd });
   const [, fingerprint = ''] = (await run('ssh-keygen', ['-l', '-f', 'key'], { cwd })).stdout.split(' ');
   const agent = spawn('ssh-agent', ['-D', '-a', socket], { stdio: ['ignore', 'pipe', 'ignore'] });
-  while (!existsSync(socket)) await delay(10);
+  await waitFor('the socket of the SSH agent', () => existsSync(socket));
   await run('ssh-add', ['key'], { cwd, env: { ...process.env, SSH_AUTH_SOCK: socket } });
   const address = await freeAddress();
   const args = ['-name', name, '-key', fingerprint, '-ssh-agent', socket, '-listen', address];
@@ -54,16 +54,10 @@ export async function startWitness(name = 'witness.example'): Promise<TestWitnes
     log += chunk;
   });
   const url = `http://${address}`;
-  while (
-    !log.includes('listening') ||
-    !(await fetch(url).then(
-      ({ ok }) => ok,
-      () => false,
-    ))
-  ) {
+  await waitFor('litewitness to answer', async () => {
     if (witness.exitCode !== null) throw new Error(`litewitness has ended:\n${log}`);
-    await delay(20);
-  }
+    return log.includes('listening') && (await fetch(url).catch(() => undefined))?.ok;
+  });
   return {
     key: /vkey="?([^\s"]+)/.exec(log)?.[1] ?? '',
     url,

@@ -4,7 +4,7 @@ import { request as httpRequest } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import aws4 from 'aws4';
-import { waitFor } from './cloudhsm.ts';
+import { waitFor } from './polling.ts';
 
 /** The file that `lockholm xks create` writes. */
 export interface ProxyFile {

@@ -13,7 +13,7 @@ import { effects as iam } from '../../src/iam/model/access-by-action.ts';
 import { effects as kms } from '../../src/kms/model/access-by-action.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
-import { createBackoff } from '../support/polling.ts';
+import { waitFor } from '../support/polling.ts';
 import { skipFile } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
@@ -131,10 +131,11 @@ async function addVolume({ call }: Client, ids: Ids): Promise<void> {
 async function addCluster({ any }: Client, ids: Ids): Promise<void> {
   /** Repeats a call while a cluster is still being created or deleted. */
   async function call(action: string, input: object): Promise<string> {
-    for (const wait = createBackoff(); ; await wait()) {
-      const reply = await any(action, input);
-      if (!/CREATE_IN_PROGRESS\.|which is the limit/.test(reply.text)) return succeeded(reply);
-    }
+    const reply = await waitFor(`${action} to be accepted`, async () => {
+      const each = await any(action, input);
+      return !/CREATE_IN_PROGRESS\.|which is the limit/.test(each.text) && each;
+    });
+    return succeeded(reply);
   }
   const input = { HsmType: 'hsm1.medium', SubnetIds: ['subnet-0a1b2c3d'], TagList: Tags };
   const { ClusterId } = JSON.parse(await call('cloudhsm:CreateCluster', input)).Cluster;

@@ -7,7 +7,6 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
@@ -182,13 +181,14 @@ test('a bucket is pulled with rclone, and its encrypted files are verified and r
   await owner.saved();
   await fromBucket.pull(1, bucket.url);
   const run = fromBucket.run(1);
+  const large = largeFileIn(run).slice(run.length + 1);
+  // rclone and rsync skip a file whose size and second of modification are unchanged. Both copies get an old
+  // time, so that the replacement is fetched even if it is written in the same second as the original.
+  for (const folder of [run, path('from-bucket/.mirror')]) fs.utimesSync(join(folder, large), 1, 1);
   const before = await stateOf(run);
 
   await owner.saved();
-  // A file with the same size and the same second of modification counts as unchanged, and is not fetched.
-  await delay(1100);
   const client = new BucketClient(bucket);
-  const large = largeFileIn(run).slice(run.length + 1);
   await client.put(large, randomBytes(fs.statSync(join(run, large)).size));
   await client.put(`files/../../${run.slice(-16)}/repository.json`, Buffer.from('rubbish'));
   client.close();

@@ -5,8 +5,8 @@ import { globSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import { inRoot } from '../../tools/bootstrap/project.mjs';
+import { waitFor } from '../support/polling.ts';
 
 // Subjects: tools/bootstrap/temporary-folder.ts tools/release/ tools/test/
 
@@ -37,10 +37,11 @@ for (const { name, argumentsFor, exitCodes } of scripts)
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     const exit = once(child, 'exit');
-    while (leftovers().length === 0) {
+    const hasLeftovers = () => {
       assert.equal(child.exitCode ?? child.signalCode, null);
-      await setTimeout(20);
-    }
+      return leftovers().length > 0;
+    };
+    await waitFor('something that the program must clean up', hasLeftovers, { pauseMs: 20 });
     // A terminal signals the whole process group.
     process.kill(-(child.pid ?? assert.fail()), 'SIGINT');
     const [code] = await exit;

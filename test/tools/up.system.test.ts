@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
+import { waitFor } from '../support/polling.ts';
 import { Clone } from './clone.ts';
 
 let clone: Clone;
@@ -28,9 +29,9 @@ const says = async (
   output: { readonly text: string },
   text: string,
 ) => {
-  while (!output.text.includes(text) && child.exitCode === null) {
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
+  await waitFor(`the output "${text}"`, () => output.text.includes(text) || child.exitCode !== null, {
+    pauseMs: 5,
+  });
 };
 
 /** Serves until the server's first line, then ends it; answers all output and the exit code. */

@@ -11,6 +11,7 @@ import { encodeName, SCHEME_ENGINE } from '../../src/keys/engine/protocol/cipher
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { freeAddress } from '../support/free-address.ts';
+import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { fleetHealth, type ProxyFile, requestMetadata, type XksAnswer, xksCaller } from '../support/xks.ts';
@@ -132,7 +133,10 @@ test('the largest message has a correct integrity value, and decrypts after a ro
   const all = Buffer.concat([bytesOf(input.additionalAuthenticatedData), ...parts]);
   assert.equal(sealed.ciphertextDataIntegrityValue, createHash('sha256').update(all).digest('base64'));
   await json('kms:RotateKeyOnDemand', { KeyId });
-  while ((await encrypt()).ciphertextMetadata === sealed.ciphertextMetadata);
+  await waitFor(
+    'the rotation',
+    async () => (await encrypt()).ciphertextMetadata !== sealed.ciphertextMetadata,
+  );
   assert.equal((await decrypt({ ...input, ...sealed })).plaintext, input.plaintext);
 });
 

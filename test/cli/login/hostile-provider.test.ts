@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { signInWithBrowser } from '../../../src/cli/commands/login/browser.ts';
 import { connect, LoginEnded, refresh } from '../../../src/cli/commands/login/provider.ts';
+import { waitFor } from '../../support/polling.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Own process: it changes the environment.
@@ -45,7 +45,7 @@ process.env.PATH = folder.path;
 async function startLogin() {
   writeFileSync(opened, '');
   const ended = signInWithBrowser(await connect(provider), SERVER, 0).then(String, String);
-  while (!readFileSync(opened, 'utf8').endsWith('\n')) await delay(10);
+  await waitFor('the address that the browser opens', () => readFileSync(opened, 'utf8').endsWith('\n'));
   const link = readFileSync(opened, 'utf8').trim();
   const location = (await fetch(link, { redirect: 'manual' })).headers.get('location');
   const asked = new URL(location ?? link).searchParams;

@@ -14,6 +14,7 @@ import { lockholmMain } from '../../support/environment.ts';
 import { TestCluster } from '../../support/hsm-cluster.ts';
 import { HsmCommands } from '../../support/hsm-command.ts';
 import { clientModule } from '../../support/p11-kit.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { root } from '../../system/clients/environment.ts';
 import { PIN } from './application.ts';
@@ -42,7 +43,7 @@ function start(t: TestContext, program: string, args: readonly string[], env: No
     stream?.on('data', (chunk) => {
       printed += chunk;
     });
-  return (text: string) => cluster.until(async () => printed.includes(text), text);
+  return (text: string) => waitFor(text, () => printed.includes(text));
 }
 
 test('the start limit is reached by a bridge that keeps failing', () => {
@@ -127,7 +128,7 @@ test('a client that connects before the socket has its group is disconnected', a
   const prints = start(t, process.execPath, [...bridge, '--socket', socket, '--socket-group', 'any'], {
     PATH: `${commands.path('bin')}:${process.env.PATH}`,
   });
-  await cluster.until(async () => existsSync(commands.path('listening')), 'the socket');
+  await waitFor('the socket', () => existsSync(commands.path('listening')));
   const early = connect(socket);
   const closed = once(early.resume(), 'close');
   await once(early, 'connect');

@@ -10,7 +10,7 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { describeCluster } from '../../../src/cli/hsm-client/cluster.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
+import { waitFor } from '../../support/polling.ts';
 import { printedCommand, printedCommands } from '../../support/printed-commands.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { losses, recover, takeSnapshot } from './losses.ts';

@@ -10,10 +10,11 @@ import { verifyRepository } from '../../../src/backup/verify/repository.ts';
 import { blockPath } from '../../../src/backup/volumes/capture.ts';
 import { backupFiles, dataFolderFiles } from '../../../src/custody-report/sources/records/inventory.ts';
 import { BLOCK_SIZE } from '../../../src/keys/volume-host/layout.ts';
-import { filesIn, until } from '../../backup/site.ts';
+import { filesIn } from '../../backup/site.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { blockOf } from '../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { allowOnDemandBackups } from '../../support/server.ts';
 import { startVolumeSite } from './site.ts';
 
@@ -105,5 +106,8 @@ test('a forged block is not restored, and pruning erases the blocks of a deleted
   await site.ec2('DeleteSnapshot', { SnapshotId });
   await site.operator('PruneBackup');
   assert.ok(!(await blocksIn('repo')).includes(name));
-  await until(async () => (await readdir(path('data/volume-captures'))).length === 3);
+  await waitFor(
+    'three volume captures',
+    async () => (await readdir(path('data/volume-captures'))).length === 3,
+  );
 });

@@ -5,12 +5,12 @@ import { after, test } from 'node:test';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import { initRepository } from '../../../src/backup/repository/folder.ts';
 import { orderArchivePath } from '../../../src/base/files/data-files.ts';
-import { until } from '../../backup/site.ts';
 import { element, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { ebsClient } from '../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { killProcesses } from '../../support/processes.ts';
 import { OTHER, startVolumeSite } from './site.ts';
 
@@ -222,7 +222,9 @@ test('the metrics count attachments and their traffic, and report a volume that 
   assert.match(await metrics(), /^lockholm_volume_attachments 1$.*direction="write"} 4096$/ms);
   await site.kms('DisableKey', { KeyId });
   killProcesses(site.server().pid, 'volume-host/main');
-  await until(async () => (await metrics()).includes('kind="VolumeNotServed"} 1'));
+  await waitFor('the metric of VolumeNotServed', async () =>
+    (await metrics()).includes('kind="VolumeNotServed"} 1'),
+  );
 });
 
 test('a legal order lists volumes and snapshots', async (t) => {
@@ -258,10 +260,10 @@ test('a legal order lists volumes and snapshots', async (t) => {
     await runApproved(data, 'ProduceOrder', order);
     const listed = JSON.stringify(await site.operator('ListOrderItems', order));
     for (const part of [snapshot, volume]) assert.ok(listed.includes(part), listed);
-    await until(async () => existsSync(path));
+    await waitFor(`${path} to exist`, async () => existsSync(path));
     await using partial = await openFile(path);
     await site.operator('RejectOrder', { ...order, Reason: 'quashed' });
-    await until(async () => !existsSync(path));
+    await waitFor(`the removal of ${path}`, async () => !existsSync(path));
     assert.ok((await partial.stat()).size < 2 ** 30);
   });
 
@@ -271,7 +273,7 @@ test('a legal order lists volumes and snapshots', async (t) => {
     async () => {
       await ec2('DeleteVolume', { VolumeId: volume });
       await runApproved(data, 'ProduceOrder', { OrderId });
-      await until(async () => existsSync(orderArchivePath(data, OrderId)));
+      await waitFor('the archive of the order', async () => existsSync(orderArchivePath(data, OrderId)));
       const decrypter = new Decrypter();
       decrypter.addIdentity(identity);
       let start = '';

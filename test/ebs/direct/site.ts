@@ -1,10 +1,11 @@
 /** A server with a repository, two accounts, and short forms of the calls on volumes. */
 
-import { startSite, until } from '../../backup/site.ts';
+import { startSite } from '../../backup/site.ts';
 import type { S3Options } from '../../s3/s3-raw.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
 import { ebsClient } from '../../support/ebs.ts';
 import { NbdClient } from '../../support/nbd-client.ts';
+import { waitFor } from '../../support/polling.ts';
 
 export const OTHER = '111122223333';
 
@@ -28,7 +29,9 @@ export async function startVolumeSite(args: readonly string[] = [], repository?:
       'status',
     );
   const settled = async (id: string) => {
-    await until(async () => ['available', 'completed', 'error'].includes(await stateOf(id)));
+    await waitFor(`a final state of ${id}`, async () =>
+      ['available', 'completed', 'error'].includes(await stateOf(id)),
+    );
     return id;
   };
   return {

@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import aws4 from 'aws4';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 import { startOidcIssuer, type TestIssuer } from '../../support/oidc-issuer.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { aws, clientEnvironment, kmsClient, readCredentials } from '../../system/clients/environment.ts';
@@ -222,5 +222,9 @@ test('an issuer may replace its key', { timeout: 60_000 }, async () => {
   await issuer.rotate();
   const WebIdentityToken = await issuer.token({});
   // Keys are fetched again at most once a second.
-  while ((await unsigned({ WebIdentityToken })) !== undefined) await delay(300);
+  await waitFor(
+    'the token to be accepted',
+    async () => (await unsigned({ WebIdentityToken })) === undefined,
+    { pauseMs: 300 },
+  );
 });

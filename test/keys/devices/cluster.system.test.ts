@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { keyUsages, userRoles } from '../../../src/keys/hsm/protocol/values.ts';
-import { HsmUser, waitFor } from '../../support/cloudhsm.ts';
+import { HsmUser } from '../../support/cloudhsm.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
+import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { createToken, tokenPrograms } from '../../support/tokens.ts';
@@ -93,7 +94,7 @@ test('a key is used by every member and by a restored cluster, and its deletion 
   await assert.rejects(alice.call('deleteKey', { handle }), { code: 'device' });
   await user.hsmReaches(id, hsm, 'DEGRADED', /The device safe cannot be used/);
   token.plugIn();
-  await waitFor('the deletion', () => alice.call('deleteKey', { handle }).catch(() => undefined));
+  await waitForSuccess('the deletion', () => alice.call('deleteKey', { handle }));
   assert.deepEqual(keysIn(token), []);
   await waitFor('the missing key', () =>
     decryptAll(inClone).then(

@@ -8,8 +8,8 @@ import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { requireStore } from '../../../src/cli/commands/key-store/store.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { shellBlocks } from '../../support/documents.ts';
+import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
@@ -54,7 +54,7 @@ after(async () => {
 
 const read = async (bucket = 'reports') =>
   (await api.s3({ method: 'GET', bucket, key: 'report.txt' })).body.toString();
-const readsAgain = (bucket?: string) => waitFor('a read', () => read(bucket).catch(() => undefined));
+const readsAgain = (bucket?: string) => waitForSuccess('a read', () => read(bucket));
 /** Retries a throttled call, as an SDK does. A device counts as busy while its broker is slow to start. */
 const encrypt = (KeyId: string) =>
   waitFor('a call that is not throttled', () =>

@@ -20,6 +20,7 @@ import type { Lane } from '../../../src/keys/engine/protocol/ipc.ts';
 import { kmsService } from '../../../src/kms/index.ts';
 import { statusOf, toServiceError } from '../../../src/platform/api/errors.ts';
 import { createKey, keyBinding } from '../../support/bindings.ts';
+import { waitFor } from '../../support/polling.ts';
 import { rounds, seeded } from '../../support/random.ts';
 
 const cleanups: (() => void)[] = [];
@@ -162,7 +163,7 @@ test('every call succeeds when socket pairs break at any point', async () => {
   }
   const before = answered;
   const working = Promise.all(users);
-  while (answered === before) await Promise.race([sleep(5), working]);
+  await Promise.race([waitFor('another answer', () => answered > before), working]);
   running = false;
   await working;
 });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { RsaKeyPairPool } from '../../../src/keys/engine/algorithms/rsa/key-pair-pool.ts';
+import { waitFor } from '../../support/polling.ts';
 
 test('the pool pregenerates the configured number of key pairs, and returns each only once', async () => {
   const pairs = new RsaKeyPairPool(new Map([[512, 2]]));
   const filled = async () => {
-    while (pairs.count(512) < 2) await sleep(20);
+    await waitFor('two key pairs', () => pairs.count(512) >= 2);
   };
   pairs.prepare(0);
   await filled();

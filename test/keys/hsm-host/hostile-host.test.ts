@@ -6,7 +6,7 @@ import { type Routes, routesOf } from '../../../src/base/wire/link.ts';
 import { HsmLink } from '../../../src/keys/hsm/protocol/link.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { toApiProcess, toHost } from '../../../src/keys/hsm-host/messages.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
+import { waitFor } from '../../support/polling.ts';
 
 test('the status of unknown HSMs is ignored', async () => {
   const [near, far] = await makePair();

@@ -19,7 +19,6 @@ import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secret
 import { formatCode } from '../../../src/keys/hsm/unlock/code.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
@@ -30,6 +29,7 @@ import {
   startHsmMachine,
   withHsmsAt,
 } from '../../support/hsm-machine.ts';
+import { waitFor } from '../../support/polling.ts';
 import { killHsm } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';

@@ -6,6 +6,7 @@ import { JoinInbox } from '../../../src/keys/hsm/members/replica.ts';
 import { PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
+import { waitFor } from '../../support/polling.ts';
 import { UntrustedPeer } from '../../support/untrusted-peer.ts';
 
 const clusters: TestCluster[] = [];
@@ -54,7 +55,7 @@ async function isCutOff(cluster: TestCluster, stranger: UntrustedPeer, by: Hoste
   assert.notEqual(await refusal(stranger.meet()), 'done');
   const admin = await cluster.login(by, ADMIN);
   await admin.call('createUser', { user: 'later', password: 'later-password', role: 1 });
-  await cluster.until(async () => stranger.closed, 'the link is closed');
+  await waitFor('the link is closed', () => stranger.closed);
   assert.equal(stranger.came, 0);
 }
 
@@ -100,10 +101,10 @@ test('a joining HSM accepts a cluster only from one of its members', async () =>
   await approve(cluster, one, spy.hsmId, spy.identity);
   await spy.connect(one);
   await spy.meet();
-  await cluster.until(async () => copy.some(({ id }) => id === SECOND), 'the spy has all');
+  await waitFor('the spy has all', () => copy.some(({ id }) => id === SECOND));
   await stranger.link.call('changes', { changes: copy });
   assert.notEqual(await refusal(stranger.link.call('caughtUp', { held: [] })), 'done');
-  await cluster.until(async () => stranger.closed, 'the link is closed');
+  await waitFor('the link is closed', () => stranger.closed);
   assert.equal((await other.describe()).state, 'joining');
 });
 
@@ -127,9 +128,9 @@ test('changes under a replaced identity of a member are refused', async () => {
   await approve(cluster, first, SECOND, peer.identity);
   await peer.connect(first);
   await peer.meet();
-  await cluster.until(async () => peer.came > 0, 'what it lacks comes');
+  await waitFor('what it lacks comes', () => peer.came > 0);
   await approve(cluster, first, SECOND, new UntrustedPeer(SECOND, '').identity);
-  await cluster.until(async () => peer.closed, 'the link is closed');
+  await waitFor('the link is closed', () => peer.closed);
 });
 
 test('a member with an older version of the protocol is refused with a message', async () => {

@@ -29,6 +29,7 @@ import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import { HsmCommands } from '../../support/hsm-command.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
 import { copyVault } from '../../support/hsm-vault.ts';
+import { waitFor } from '../../support/polling.ts';
 
 const cluster = new TestCluster();
 after(() => cluster.remove());
@@ -121,7 +122,7 @@ test('a replacement reaches every member, lasts, and makes the former key useles
   await assertUseless(copied, key);
   assert.equal((await cluster.connect(second)).peer.clusterKeys[0], key);
   await second.kill();
-  await cluster.until(async () => (await hsm.describe()).online.length === 0, 'the member is lost');
+  await waitFor('the member is lost', async () => (await hsm.describe()).online.length === 0);
   const admin = await cluster.login(hsm, ADMIN);
   assert.equal(await refusal(admin.call('replaceClusterKey', {})), 'members-down');
   assert.equal(await refusal(admin.call('setTamperAnswer', { answer: 1 })), 'members-down');

@@ -5,6 +5,7 @@ import { statSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { readReceipt } from '../../../src/keys/hsm/protocol/receipts.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
 await requirePrograms('prlimit');
@@ -73,7 +74,7 @@ test('a key whose record cannot be overwritten on a full disk is still deleted o
   const told = async (by: typeof alice) =>
     (await by.call('describeKey', { handle: shared.handle })).key.sharedWith;
   assert.deepEqual(await told(alice), ['carol']);
-  await cluster.until(async () => (await told(there)).length === 1, 'the other member is told');
+  await waitFor('the other member is told', async () => (await told(there)).length === 1);
   await alice.call('deleteKey', { handle: shared.handle });
   assert.equal(await refusal(there.call('describeKey', { handle: shared.handle })), 'not-found');
   await one.stop();

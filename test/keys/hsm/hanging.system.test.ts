@@ -11,6 +11,7 @@ import { type KeyStoreRecord, KMS_USER } from '../../../src/kms/model/cloudhsm-k
 import { TestApplication, u32 } from '../../cli/pkcs11-bridge/application.ts';
 import { bridgeTo } from '../../cli/pkcs11-bridge/cluster.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import { waitFor } from '../../support/polling.ts';
 import { WITHOUT_BACKUPS } from '../../support/without-backups.ts';
 
 const cluster = new TestCluster();
@@ -65,12 +66,12 @@ test('the bridge, a key store and a member all give up on a hanging HSM, which c
     Promise.all(
       hsms.map(() => pool.run(({ connection, hsmId }) => connection.call('info', {}).then(() => hsmId))),
     );
-  await cluster.until(async () => new Set(await usersOfPool()).size === 2, 'the store uses both HSMs');
+  await waitFor('the store uses both HSMs', async () => new Set(await usersOfPool()).size === 2);
 
   // Applications look for their key by its label, and use what they find.
   const findNewKey = async () => {
     const other = await cluster.login(second);
-    await cluster.until(async () => (await handlesOf(other)).length > 0, 'another client finds the key');
+    await waitFor('another client finds the key', async () => (await handlesOf(other)).length > 0);
     return handlesOf(other);
   };
 

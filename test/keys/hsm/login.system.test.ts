@@ -14,6 +14,7 @@ import { newUser, type Users } from '../../../src/keys/hsm/users/users.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
 import { cutFolder, LocalHsm } from '../../support/hsm-interruptions.ts';
+import { waitFor } from '../../support/polling.ts';
 
 const root = cutFolder();
 const cluster = new TestCluster();
@@ -127,7 +128,7 @@ test('a thousand idle connections do not prevent a login', async () => {
   }
   const open = () => idle.filter((socket) => !socket.closed).length;
   for (const socket of idle) socket.resume();
-  await cluster.until(async () => open() <= 64, 'the oldest are closed');
+  await waitFor('the oldest are closed', () => open() <= 64);
   const late = await cluster.login(hsm, ADMIN);
   assert.equal((await late.call('listUsers', {})).users.length, 3);
   assert.equal((await early.call('listUsers', {})).users.length, 3);

@@ -5,6 +5,7 @@ import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { publicKeyOfCode } from '../../../src/keys/hsm/client/unlock.ts';
 import { ADMIN, ALICE, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
+import { waitFor } from '../../support/polling.ts';
 
 const clusters: TestCluster[] = [];
 afterEach(async () => {
@@ -129,7 +130,7 @@ test('while a member is down keys can be used but not created, and it gets the c
   const alice = await cluster.login(one);
   const { key } = await newKey(alice);
   await other.kill();
-  await cluster.until(async () => (await one.describe()).online.length === 0, 'the loss is seen');
+  await waitFor('the loss is seen', async () => (await one.describe()).online.length === 0);
   await opens(alice, key.handle, await seal(alice, key.handle));
   assert.equal(await refusal(newKey(alice)), 'members-down');
   assert.equal((await alice.call('findKeys', { label: '', after: '', limit: 10 })).keys.length, 1);
@@ -163,7 +164,7 @@ test('no key can be exported while a member cannot record it', async () => {
   const { handle: wrappingHandle } = (await make(2)).key;
   const wrap = () => alice.call('wrapKey', { handle, wrappingHandle, mechanism: 2 });
   await other.kill();
-  await cluster.until(async () => (await one.describe()).online.length === 0, 'the loss is seen');
+  await waitFor('the loss is seen', async () => (await one.describe()).online.length === 0);
   assert.equal(await refusal(wrap()), 'members-down');
   assert.equal((await alice.call('listExports', { handle })).receipts.length, 0);
   await one.asked.call('removeMember', { hsmId: other.plan.hsmId });
@@ -173,7 +174,7 @@ test('no key can be exported while a member cannot record it', async () => {
 test('a removed member is not required for new keys', async () => {
   const { cluster, one, other } = await two();
   await other.kill();
-  await cluster.until(async () => (await one.describe()).online.length === 0, 'the loss is seen');
+  await waitFor('the loss is seen', async () => (await one.describe()).online.length === 0);
   await one.asked.call('removeMember', { hsmId: other.plan.hsmId });
   await newKey(await cluster.login(one));
   await one.asked.call('removeMember', { hsmId: other.plan.hsmId });
@@ -249,7 +250,7 @@ test('kill -9 of one member under load loses nothing that was acknowledged', asy
     }
   };
   const load = Promise.all([makeKeys(), makeKeys(), makeKeys()]);
-  await cluster.until(async () => handles.length > 20, 'keys are made');
+  await waitFor('keys are made', () => handles.length > 20);
   await other.kill();
   await load;
   assert.ok(failed > 0);
@@ -321,8 +322,8 @@ test('a third member becomes active although replaced changes are never sent', a
   await cluster.pair(other, third);
   await cluster.live(other, third.plan.hsmId);
   await third.kill();
-  await cluster.until(async () => (await one.describe()).online.length === 1, 'the loss is seen');
-  await cluster.until(async () => (await other.describe()).online.length === 1, 'the loss is seen');
+  await waitFor('the loss is seen', async () => (await one.describe()).online.length === 1);
+  await waitFor('the loss is seen', async () => (await other.describe()).online.length === 1);
   const first = await cluster.login(one, ADMIN);
   const second = await cluster.login(other, ADMIN);
   await first.call('changePassword', { ...ALICE, password: 'from-the-first' });

@@ -20,6 +20,7 @@ import { UnlockedHsm, type UnlockedHsmParts } from '../../../src/keys/hsm/unlock
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
 import { copyVault } from '../../support/hsm-vault.ts';
+import { waitFor } from '../../support/polling.ts';
 
 /** Connects to an HSM as its peer `hsmId`. Resolves when the HSM has greeted it, or closed the link. */
 async function linkTo(
@@ -103,7 +104,7 @@ test('an approved HSM that has joined another cluster gets no keys', async (t) =
     isRefused = true;
   };
   await real.pair(member, lured);
-  await real.until(async () => isRefused || (await lured.describe()).keys > 0, 'an outcome');
+  await waitFor('an outcome', async () => isRefused || (await lured.describe()).keys > 0);
   assert.equal((await lured.describe()).keys, 0);
   assert.ok(!(await member.describe()).members.includes(hostile.plan.hsmId));
 });
@@ -215,7 +216,7 @@ test('an HSM that is killed before any member knows its new identity is admitted
 
   // A second record of the same approval arrives late.
   await member.asked.call('approveMember', { hsmId: LURED, identity: approved });
-  await real.until(async () => (await recorded()).equals(identity), 'the approval is spent again');
+  await waitFor('the approval is spent again', async () => (await recorded()).equals(identity));
 });
 
 test('an HSM refuses to restore a cluster that is not activated', async (t) => {

@@ -5,6 +5,7 @@ import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { readReceipt } from '../../../src/keys/hsm/protocol/receipts.ts';
 import { ADMIN, ALICE, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
+import { waitFor } from '../../support/polling.ts';
 
 const cluster = new TestCluster();
 let hsm: HostedHsm;
@@ -94,10 +95,10 @@ test('an exclusive login is refused while the user has another session', async (
   assert.equal(await refusal(second.call('login', { ...ALICE, alone: true })), 'user-logged-in');
   const admin = await cluster.login(hsm, ADMIN);
   for (const other of cluster.connections) if (other !== admin && other !== second) other.close();
-  await cluster.until(async () => {
+  await waitFor('no session of alice', async () => {
     const { users } = await admin.call('listUsers', {});
     return users.find(({ user }) => user === 'alice')?.sessions === 0;
-  }, 'no session of alice');
+  });
   await second.call('login', { ...ALICE, alone: true });
   assert.ok(!first.open);
 });
@@ -133,7 +134,7 @@ test('a connection that closes or logs in twice during a login leaves no session
   assert.deepEqual(outcomes.sort(), ['done', 'state']);
   assert.equal(await sessions(), 1);
   twice.close();
-  await cluster.until(async () => (await sessions()) === 0, 'no session of dave');
+  await waitFor('no session of dave', async () => (await sessions()) === 0);
 });
 
 test('a pending request of a user is refused after its password was changed or the user deleted', async () => {

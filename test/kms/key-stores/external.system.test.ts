@@ -7,7 +7,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CreateKeyCommand, DecryptCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
-import { until } from '../../backup/site.ts';
 import { commandOnly, type RunningServer, startRunning } from '../../custody-report/running.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
@@ -15,6 +14,7 @@ import { lockholmFunction, runShell, shellBlocks } from '../../support/documents
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { needsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { allowOnDemandBackups, startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor, FakeProxy } from '../../support/xks-proxy.ts';
@@ -152,7 +152,7 @@ test('a volume works under the key, and its copy outlasts a failure of the proxy
   const SourceSnapshotId = element(await ec2('CreateSnapshot', { VolumeId }), 'snapshotId');
   async function settled(id: string): Promise<string> {
     const state = async () => element(await ec2('DescribeSnapshots', { SnapshotIds: [id] }), 'status');
-    await until(async () => (await state()) !== 'pending');
+    await waitFor('the end of the state pending', async () => (await state()) !== 'pending');
     return state();
   }
   await settled(SourceSnapshotId);

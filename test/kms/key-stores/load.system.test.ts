@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as wait } from 'node:timers/promises';
 import { TestKeyStore } from '../../support/key-store.ts';
+import { waitFor } from '../../support/polling.ts';
 
 const store = new TestKeyStore();
 let id = '';
@@ -45,7 +45,7 @@ function load(callers = 16) {
   return {
     done,
     async reaches(count: number): Promise<void> {
-      while (done.length < count) await wait(5);
+      await waitFor(`${count} calls`, () => done.length >= count, { pauseMs: 5 });
     },
     async stop(): Promise<readonly Done[]> {
       stopped = true;

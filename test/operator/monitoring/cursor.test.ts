@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { auditTail, type Output } from '../../../src/cli/commands/audit/tail.ts';
 import { event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';
 import { openJournal } from '../../support/journal.ts';
+import { waitFor } from '../../support/polling.ts';
 
 async function setUp(t: TestContext) {
   const data = await temporaryFolder(t);
@@ -49,7 +49,7 @@ test('the cursor is saved while following, but never past output that failed', a
   await assert.rejects(tail({ failure: new Error('full') }), /full/);
   await assert.rejects(tail({ follow: stop.signal, failure: new Error('full') }), /full/);
   const following = tail({ follow: stop.signal });
-  while (!existsSync(cursor)) await delay(50);
+  await waitFor('the file of the cursor', () => existsSync(cursor));
   stop.abort();
   assert.deepEqual(await following, ids);
 });

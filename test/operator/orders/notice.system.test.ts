@@ -12,8 +12,9 @@ import {
   signedBy,
   testRules,
 } from '../../support/custodians.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { openStage, underKey, until } from './stage.ts';
+import { openStage, underKey } from './stage.ts';
 
 await requirePrograms('age', 'tar');
 
@@ -101,7 +102,10 @@ test('no view of the tenant changes, even after a restart beyond the first date'
 
 test('on the date, the tenant gets the terms, the approvals with their review, and each read', async () => {
   await stage.restart(2 * STEP_MS);
-  await until(async () => (await stage.log({ Name: 'OrderItemDisclosed' })).length > 0);
+  await waitFor(
+    'the event OrderItemDisclosed',
+    async () => (await stage.log({ Name: 'OrderItemDisclosed' })).length > 0,
+  );
   const { log, orders, actions } = await tenantView();
   const added = log.slice(before.log.length);
   assert.deepEqual(

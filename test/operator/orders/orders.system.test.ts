@@ -14,11 +14,12 @@ import { pathTo } from '../../s3/s3-raw.ts';
 import { policyOf } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../../support/custodians.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { allowOnDemandBackups, startServer } from '../../support/server.ts';
 import { eventBytes, readFiles } from '../../system/chaos/files.ts';
 import { eventsOf } from '../custodians/tenant.ts';
-import { openStage, underKey, until } from './stage.ts';
+import { openStage, underKey } from './stage.ts';
 
 allowOnDemandBackups();
 
@@ -123,7 +124,10 @@ test('an order yields every version in its scope, whatever the policies and the 
   await s3('PUT', '/versions/in/later', { body: 'later' });
   assert.deepEqual((await produce(order)).summary, ['a: second', 'a: first', 'b: two layers', 'empty: ']);
 
-  await until(async () => (await stage.log({ Name: 'OrderProduced' })).length > 0);
+  await waitFor(
+    'the event OrderProduced',
+    async () => (await stage.log({ Name: 'OrderProduced' })).length > 0,
+  );
   const logged = (await stage.log()).filter(({ Record }) => Record.includes(order.OrderId));
   assert.equal(
     logged.map(({ Name }) => Name.replace(/^Order/, '')).join(' '),
@@ -259,8 +263,11 @@ test('a kill during production leaves no plaintext, and the order completes with
   const request = await approvedRequest(data, 'ProduceOrder', order);
   await runFile(data, request);
   const path = orderArchivePath(data, order.OrderId);
-  await until(() =>
-    [`${path}.partial`, path].some((each) => Number(statSync(each, { throwIfNoEntry: false })?.size) > MIB),
+  await waitFor(
+    'the first MiB of the archive',
+    () =>
+      [`${path}.partial`, path].some((each) => Number(statSync(each, { throwIfNoEntry: false })?.size) > MIB),
+    { pauseMs: 10 },
   );
   await stage.kill();
   for (const [file, bytes] of readFiles(data)) assert.ok(!bytes.includes(marker), file);
@@ -307,7 +314,10 @@ test('a restore does not run an approved order again, and the tenant learns what
   t.after(() => restored.stop());
   await runApproved(copy, 'PromoteServer', { UpToDate: false });
   await runApproved(copy, 'ResumeAccount', { AccountId: FIRST_ACCOUNT });
-  await until(async () => (await describeOrder(copy, order.OrderId)).State !== 'approved');
+  await waitFor(
+    'the order to leave the state approved',
+    async () => (await describeOrder(copy, order.OrderId)).State !== 'approved',
+  );
   assert.match((await describeOrder(copy, order.OrderId)).Rejection ?? 'produced', /was restored/);
   const read = (await eventsOf(copy)).findLast(
     ({ name, account }) => name === 'OrderItemDisclosed' && account === FIRST_ACCOUNT,

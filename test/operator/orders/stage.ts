@@ -5,7 +5,6 @@ import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import type { LogEvent } from '../../../src/base/aws/shapes/lockholm.ts';
 import { orderArchivePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
@@ -17,13 +16,6 @@ import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { runApproved } from '../../support/custodians.ts';
 import { killProcesses } from '../../support/processes.ts';
 import { startServer } from '../../support/server.ts';
-
-export async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  for (let tries = 0; !(await isTrue()); tries++) {
-    assert.ok(tries < 5000, `never true: ${isTrue}`);
-    await wait(10);
-  }
-}
 
 export const underKey = (key: string) => ({
   'x-amz-server-side-encryption': 'aws:kms',

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { MIB } from '../../../src/base/lru-cache.ts';
 import { asParty } from '../../../src/base/scheduling/party.ts';
 import { CallMemory } from '../../../src/platform/api/call-memory.ts';
+import { waitFor } from '../../support/polling.ts';
 import { signedHeaders } from '../auth/signing.ts';
 import { accessKeyId, secret } from '../auth/world.ts';
 import { startServer } from './server.ts';
@@ -40,7 +41,7 @@ test('unread answers throttle further large ones of their account, until their c
     assert.equal((await server.call('Fill', { Name: '100' })).status, 200);
     assert.equal((await server.operate('Fill', large)).status, 200);
     free(second);
-    while ((await server.call('Fill', large)).status !== 200);
+    await waitFor('the memory to be freed', async () => (await server.call('Fill', large)).status === 200);
   }
 });
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { after, before, test } from 'node:test';
+import { waitFor } from '../../support/polling.ts';
 import { signedHeaders } from '../auth/signing.ts';
 import { accessKeyId, secret } from '../auth/world.ts';
 import { startServer, type TestServer } from './server.ts';
@@ -83,6 +84,8 @@ test('a client that signs its calls is answered on its old connection and on new
   }
   assert.equal(answers, 1 + 2 * ROUNDS);
   // Half of the places are the most that the 320 connections can have.
-  while (hostile.size > CONNECTIONS / 2) await new Promise(setImmediate);
+  await waitFor('half of the connections to be closed', () => hostile.size <= CONNECTIONS / 2, {
+    pauseMs: 1,
+  });
   kept.destroy();
 });

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import type { ListenerLimits } from '../../../src/platform/api/http/listener.ts';
+import { waitFor } from '../../support/polling.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { signedHeaders } from '../auth/signing.ts';
 import { accessKeyId, secret } from '../auth/world.ts';
@@ -349,7 +350,7 @@ describe('the listener', () => {
         eagerly += chunk;
       });
     eager.write(call);
-    while (server.notes.waits < 2) await new Promise((next) => setTimeout(next, 5));
+    await waitFor('two waiting calls', () => server.notes.waits >= 2, { pauseMs: 5 });
     const drained = server.listener.drain(5000);
     await idleClosed;
     await assert.rejects(server.send('GET', '/healthz', {}), { code: 'ECONNREFUSED' });
@@ -357,7 +358,7 @@ describe('the listener', () => {
     const answer = await waiting;
     assert.equal(answer.status, 200);
     assert.equal(answer.headers.connection, 'close');
-    while (eager.bytesRead === 0) await new Promise(setImmediate);
+    await waitFor('the first bytes of the response', () => eager.bytesRead > 0, { pauseMs: 1 });
     eager.write(call);
     await drained;
     if (!eager.closed) await new Promise((closed) => eager.end().once('close', closed));

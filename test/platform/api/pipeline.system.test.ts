@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { bindOperations } from '../../../src/platform/api/services.ts';
 import { untypedTable } from '../../../src/platform/database/table.ts';
+import { waitFor } from '../../support/polling.ts';
 import { account } from '../auth/world.ts';
 import { startServer, type TestServer } from './server.ts';
 
@@ -215,7 +216,7 @@ describe('one call through the pipeline', () => {
     const open = blockCommits('a');
     const blocked = server.call('PutNote', { Name: 'a', Text: 'x' });
     const behind = server.call('PutNote', { Name: 'a', Text: 'y' });
-    while (server.notes.runs < 2) await new Promise(setImmediate);
+    await waitFor('two runs', () => server.notes.runs >= 2, { pauseMs: 1 });
     assert.equal((await server.call('PutNote', { Name: 'b', Text: 'x' })).status, 200);
     assert.equal((await server.call('GetNote', { Name: 'a' })).status, 400);
     open();
@@ -228,7 +229,7 @@ describe('one call through the pipeline', () => {
     const put = () =>
       server.pipeline.invoke({ bound: bound(server, 'PutNote'), caller: asUser, region, input });
     const waiting = Array.from({ length: 1001 }, put);
-    while (server.notes.runs < 1001) await new Promise(setImmediate);
+    await waitFor('1,001 runs', () => server.notes.runs >= 1001, { pauseMs: 1 });
     await assert.rejects(put(), { code: 'ThrottlingException' });
     open();
     await Promise.all(waiting);

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { waitFor } from '../../support/polling.ts';
 import { deleteRow } from '../../support/rows.ts';
 import { signedHeaders } from '../auth/signing.ts';
 import { accessKeyId, secret } from '../auth/world.ts';
@@ -66,7 +67,7 @@ describe('a protocol with a streamed body', () => {
       const gate = Promise.withResolvers<void>();
       server.notes.gate = gate.promise;
       const answer = upload('a', text);
-      while ((await stored('a')) === undefined) await delay(5);
+      await waitFor('the row to be stored', async () => (await stored('a')) !== undefined, { pauseMs: 5 });
       await delay(100);
       if (text === 'failed') gate.reject(new TypeError('late'));
       else gate.resolve();

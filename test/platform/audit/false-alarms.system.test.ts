@@ -18,8 +18,8 @@ import { withCommit } from '../../../src/platform/database/with-commit.ts';
 import { engines, folder, setUp } from '../../audit-tree/tree-site.ts';
 import { ACCOUNT, REGION, startNode } from '../../operator/node.ts';
 import { anyCaller } from '../../support/any-service.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { createRootKey } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
 
 const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });

@@ -1,13 +1,13 @@
 /** The states of rows on nodes that share a journal, without a server. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { followJournal } from '../../../src/audit-tree/check-rows.ts';
 import { createEncoder } from '../../../src/platform/audit/event.ts';
 import { FreshRows } from '../../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ignoreConflict } from '../../../src/platform/database/conflict.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../../src/platform/database/table.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { authenticator, emptyDatabase, home } from './postgres.ts';
@@ -40,7 +40,7 @@ test('a node that cannot read the journal stops using its cached rows', async (t
   const failing = t.mock.method(journal, 'catchUp', () => Promise.reject(new Error('withheld')));
   closing.defer(followJournal(fresh, rows, () => undefined, 10));
   assert(rows.peek(table, 'cached'));
-  while (rows.peek(table, 'cached')) await delay(10);
+  await waitFor('the row to leave the cache', () => !rows.peek(table, 'cached'));
   await assert.rejects(rows.get(table, 'cached'), /withheld/);
   failing.mock.restore();
   assert(await rows.get(table, 'cached'));

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import * as kms from '@aws-sdk/client-kms';
 import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { databasePath } from '../../../src/base/files/data-files.ts';
@@ -16,6 +15,7 @@ import { eventsOf, kmsClient } from '../../operator/custodians/tenant.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { createRootKey, startNodes } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
@@ -215,7 +215,7 @@ for (const open of [onSqlite, onPostgres])
     test('after the acceptance, the revived alias can be deleted and the removed one created', async () => {
       const ofKey = async () =>
         (await client().send(new kms.ListAliasesCommand({ KeyId: untouched }))).Aliases;
-      while ((await ofKey())?.length === 0) await delay(100);
+      await waitFor('an event of the key', async () => (await ofKey())?.length !== 0);
       await client().send(new kms.DeleteAliasCommand({ AliasName: 'alias/deleted' }));
       await client().send(new kms.CreateAliasCommand({ AliasName: 'alias/hidden', TargetKeyId: untouched }));
     });
@@ -285,7 +285,7 @@ test('a revoked access key and revoked sessions end on a node whose feed hides t
     Status: 'Inactive',
   });
   for (const key of [cluster.credentials, session]) {
-    while (await list(key).catch(() => undefined)) await delay(250);
+    await waitFor('the listing to fail', async () => !(await list(key).catch(() => undefined)));
     await assert.rejects(list(key), (error: object) => !isRefused(error));
   }
 });

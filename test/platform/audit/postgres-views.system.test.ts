@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { after, it, type TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { newUuid } from '../../../src/base/crypto/random-uuid.ts';
 import type { EventFacts } from '../../../src/platform/audit/contract.ts';
@@ -10,6 +9,7 @@ import { lockholmEvent } from '../../../src/platform/audit/lockholm-event.ts';
 import { openAudit } from '../../../src/platform/audit/open-audit.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../../src/platform/audit/views/deliveries.ts';
 import { Leadership } from '../../../src/platform/database/leader.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { authenticator, emptyDatabase, home } from './postgres.ts';
@@ -19,10 +19,6 @@ await requirePrograms('postgres');
 const postgres = await startPostgres();
 after(() => postgres.destroy());
 const url = await postgres.createDatabase();
-
-async function until(isDone: () => Promise<boolean>): Promise<void> {
-  while (!(await isDone())) await delay(10);
-}
 
 async function cluster(t: TestContext) {
   const { store, database, clock, closing, create } = await emptyDatabase(t, url);
@@ -54,7 +50,7 @@ async function cluster(t: TestContext) {
   const b = await node('b');
   const snapshots = new Snapshots({ store, authenticator, name: 'views' });
   const stored = () =>
-    until(async () => {
+    waitFor('a snapshot of the whole journal', async () => {
       await a.journal.catchUp();
       return (await snapshots.load()).index === a.journal.size;
     });
@@ -95,7 +91,10 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
   await database.query("UPDATE lockholm.stored_row SET content = '[]' WHERE id LIKE 'views/page/%'");
   await assert.rejects(b.audit.lastUsage(keyArn()), { name: 'RowError' });
   a.lead();
-  await until(async () => (await b.audit.lastUsage(keyArn()).catch(() => undefined))?.last?.eventId === id);
+  await waitFor(
+    'the last usage on the other node',
+    async () => (await b.audit.lastUsage(keyArn()).catch(() => undefined))?.last?.eventId === id,
+  );
 });
 
 it("a node finds another's refusals, but not those that reveal a foreign key", async (t) => {
@@ -124,7 +123,7 @@ it('retention waits while it is paused, and views and declarations outlive it', 
   for (let day = 0; day < 3; day += 1, clock.time += 2 * DAY_MS) await b.use().then(stored);
   assert.equal(a.journal.first, 0);
   retention.days = 1;
-  await until(async () => a.journal.first > 0);
+  await waitFor('the first entries of the journal to expire', async () => a.journal.first > 0);
   assert.deepEqual(await b.audit.declarations(), [{ id: declared.id, time: declared.time }]);
   assert.equal((await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), 3);
   assert.deepEqual(await b.audit.deliveries(ISSUED), []);

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
-import { until } from '../../../tools/cluster/checker.ts';
 import { expectPut, s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
 import { startNodes } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { folderOnly, startProcess, type TestServer } from '../../support/server.ts';
@@ -140,5 +140,5 @@ test('a refused upload leaves no file', folderOnly, async () => {
     await iam('PutUserPolicy', { PolicyDocument: allowS3 });
     assert.equal(await upload(key, () => iam('DeleteUserPolicy'), query, 'x'.repeat(1e6)), 'AccessDenied');
   }
-  await until('the files are removed', async () => files().every((name) => before.has(name)));
+  await waitFor('the files are removed', async () => files().every((name) => before.has(name)));
 });

@@ -9,13 +9,14 @@ import { orderArchivePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { waitForArchive } from '../../../src/cli/commands/orders/archive.ts';
 import type { BucketSettings } from '../../../src/platform/bucket/settings.ts';
-import { startSite, until } from '../../backup/site.ts';
+import { startSite } from '../../backup/site.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { bucketFlags, searchBucket, startLockholmStore } from '../../support/buckets.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
 await requirePrograms('age', 'tar');
@@ -114,7 +115,7 @@ test('a legal order waits for the end of an outage, and then has all content', a
   let failures = 9;
   proxy.choose = ({ url }) => (url?.includes('/content/') && failures-- > 0 ? 'fail' : undefined);
   await runApproved(data, 'ProduceOrder', { OrderId });
-  await until(async () => failures < 0);
+  await waitFor('an attempt after the failures', async () => failures < 0);
   await waitForArchive(data, OrderId);
   execFileSync('age', ['--decrypt', '-i', path('court'), '-o', path('tar'), orderArchivePath(data, OrderId)]);
   const content = execFileSync('tar', ['-xOf', path('tar'), 'content'], { maxBuffer: Infinity });

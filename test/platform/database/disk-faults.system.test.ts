@@ -6,12 +6,12 @@ import { after, test } from 'node:test';
 import { databasePath } from '../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { PAGE_SIZE } from '../../../src/platform/database/sqlite/padding.ts';
-import { until } from '../../backup/site.ts';
 import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { failingSync } from '../../support/failing-sync.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { killProcesses } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { folderOnly, startServer } from '../../support/server.ts';
@@ -61,16 +61,17 @@ test('a server recovers from failed syncs, and its later writes survive a power 
   await crash(() => undefined, disk.env);
   disk.failAlways();
   assert.equal(await put('refused'), false);
-  await until(
+  await waitFor(
+    'the server to report its failed disk',
     async () => server.logged().includes('until its disk accepts writes') && (await probe('readyz')) === 503,
   );
   assert.equal(await probe('livez'), 200);
   disk.repair();
-  await until(() => put('after-repair'));
+  await waitFor('a write after the repair', () => put('after-repair'));
 
   disk.failOnce();
   assert.equal(await put('refused'), false);
-  await until(() => put('after-restart'));
+  await waitFor('a write after the restart', () => put('after-restart'));
   await crash(disk.cutPower);
   for (const key of ['10', 'after-repair', 'after-restart']) succeeded(await s3('GET', `/files/${key}`));
 });
@@ -87,7 +88,9 @@ test(
       const { offset, bytes } = findPage(path, ROW_INDEX, 'objectfiles/12');
       overwrite(path, offset + bytes.indexOf('objectfiles/12'), Buffer.from('objecu'));
     });
-    await until(async () => (await problems()).some(({ Kind }) => /DataDamaged|DatabaseCorrupt/.test(Kind)));
+    await waitFor('the problem of the damaged database', async () =>
+      (await problems()).some(({ Kind }) => /DataDamaged|DatabaseCorrupt/.test(Kind)),
+    );
     assert.deepEqual(files(), before);
     await assert.rejects(callOperator(data, 'EraseStorage', {}), /integrity check/);
   },

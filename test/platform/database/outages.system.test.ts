@@ -12,10 +12,10 @@ import { parsePostgresUrl } from '../../../src/platform/database/postgres/addres
 import { Database, type Prepared } from '../../../src/platform/database/postgres/database.ts';
 import { findLoneStandby } from '../../../src/platform/database/postgres/standbys.ts';
 import { openPostgresStore } from '../../../src/platform/database/postgres/store.ts';
-import { until } from '../../../tools/cluster/checker.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { startNodes } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { Link } from '../../tools/cluster/link.ts';
@@ -65,7 +65,7 @@ describe('outages', { concurrency: true }, () => {
     await postgres.start();
     await calls;
     assert.equal((await kms.describeKey({ KeyId })).KeyMetadata?.KeyState, 'Enabled');
-    await until('the node is preferred again', async () => (await probe('?waiting=404')) === 200);
+    await waitFor('the node is preferred again', async () => (await probe('?waiting=404')) === 200);
   });
 
   test('with admin-peers, a waiting node is unready only while another reaches the database', async (t) => {
@@ -85,11 +85,11 @@ describe('outages', { concurrency: true }, () => {
     const probe = async (port: number, query = '') =>
       (await fetch(`http://127.0.0.1:${port}/readyz${query}`)).status;
     const untilWaiting = (port: number) =>
-      until('the node waits', async () => (await probe(port, '?waiting=404')) === 404);
+      waitFor('the node waits', async () => (await probe(port, '?waiting=404')) === 404);
 
     ownLink.cut();
     await untilWaiting(own);
-    await until('the node is unready', async () => (await probe(own)) === 503);
+    await waitFor('the node is unready', async () => (await probe(own)) === 503);
     // If the node were unready only because its calls have failed, it would stay so.
     otherLink.cut();
     await untilWaiting(other);
@@ -111,7 +111,7 @@ describe('outages', { concurrency: true }, () => {
     await addStandby();
     await sql(postgres.url, "ALTER SYSTEM SET synchronous_standby_names = '*'");
     await sql(postgres.url, 'SELECT pg_reload_conf()');
-    await until('the standby is reported', isReported);
+    await waitFor('the standby is reported', isReported);
     const { code, stdout } = await lockholm(['doctor', '--data', data]);
     assert.equal(code, 1);
     assert.match(stdout, /LoneSynchronousStandby \(walreceiver\)/);
@@ -120,7 +120,7 @@ describe('outages', { concurrency: true }, () => {
       (await sql(postgres.url, "SELECT WHERE current_setting('data_checksums') = 'on'")).length > 0;
     assert.match(stdout, isOn ? /^Passed: .*checksums/m : /^PROBLEM checksums: /m);
     await addStandby();
-    await until('the problem has ended', async () => !(await isReported()));
+    await waitFor('the problem has ended', async () => !(await isReported()));
     // The standbys end before the node, whose last commits would wait for them.
     await sql(postgres.url, 'ALTER SYSTEM RESET synchronous_standby_names');
     await sql(postgres.url, 'SELECT pg_reload_conf()');
@@ -158,7 +158,7 @@ describe('outages', { concurrency: true }, () => {
       connection.execute({}, true);
       const holdsLock = `datname = current_database() AND state = 'active' AND backend_xid IS NOT NULL
         AND wait_event = '${waitEvent}'`;
-      await until('the session waits for its client', () => sessionsThat(url, holdsLock));
+      await waitFor('the session waits for its client', () => sessionsThat(url, holdsLock));
       await store.commit({ put: [row('a')] });
     }
     await Promise.all([
@@ -170,7 +170,7 @@ describe('outages', { concurrency: true }, () => {
   test('while the only synchronous standby is away, one session of a node waits for it', async (t) => {
     const { closing, postgres } = await start(t);
     const store = await open(closing, postgres.url);
-    const waitFor = async (names: string) => {
+    const setStandbyNames = async (names: string) => {
       await sql(postgres.url, `ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
       await sql(postgres.url, 'SELECT pg_reload_conf()');
     };
@@ -184,11 +184,11 @@ describe('outages', { concurrency: true }, () => {
     );
     assert.equal(await findLoneStandby(store.database), 'away');
     const appending = new PostgresJournalStore(store).append({ data: Buffer.alloc(1), mac: Buffer.alloc(1) });
-    await until('a retry waits for its predecessor', () =>
+    await waitFor('a retry waits for its predecessor', () =>
       sessionsThat(postgres.url, "wait_event = 'advisory'"),
     );
     assert.equal(await sessionsThat(postgres.url, "wait_event = 'SyncRep'"), 1);
-    await waitFor('');
+    await setStandbyNames('');
     await appending;
   });
 

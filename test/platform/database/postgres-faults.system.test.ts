@@ -6,7 +6,6 @@ import { renameSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { commitsForHosts } from '../../../src/audit-tree/host-commits.ts';
 import { PostgresJournalStore } from '../../../src/platform/audit/journal/postgres-store.ts';
@@ -18,9 +17,9 @@ import { loadRows, requireEmpty } from '../../../src/platform/database/postgres/
 import { openPostgresStore, type PostgresStore } from '../../../src/platform/database/postgres/store.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 import { openGateAndClearReports } from '../../../src/recovery/reconciler.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { pauseAt } from '../../support/faults.ts';
 import { reservePorts } from '../../support/free-address.ts';
+import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import {
   POSTGRES_PASSWORD,
   sql,
@@ -250,10 +249,10 @@ test('an asynchronous standby is reported', async (t) => {
     dirname(postgres.data),
   ]);
   t.after(() => void standby.kill('SIGKILL'));
-  while (!(await store.isReplicationAsynchronous())) {
+  await waitFor('the asynchronous standby', () => {
     assert.equal(standby.exitCode, null);
-    await delay(50);
-  }
+    return store.isReplicationAsynchronous();
+  });
 });
 
 test('the password can come from a file, and no error shows it', async (t) => {
@@ -324,7 +323,7 @@ test('a new connection uses the renewed client certificate and CA', async (t) =>
     )[0]?.serial;
   const first = await serial();
   await requireOnly(generate());
-  assert.notEqual(await waitFor('a connection', () => serial().catch(() => undefined)), first);
+  assert.notEqual(await waitForSuccess('a connection', () => serial()), first);
 });
 
 test("a copy of the database stays away from a host after it has pruned the host's commit", async (t) => {

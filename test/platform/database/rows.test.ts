@@ -5,6 +5,7 @@ import { macText } from '../../../src/platform/database/row-content.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 import { type ApiProcessRows, RowError } from '../../../src/platform/database/rows-contract.ts';
 import { untypedTable } from '../../../src/platform/database/table.ts';
+import { waitFor } from '../../support/polling.ts';
 import { deleteRow } from '../../support/rows.ts';
 import { isCode } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
@@ -57,7 +58,7 @@ class HeldReads {
   }
 
   async until(answered: number): Promise<void> {
-    while (this.answered < answered) await new Promise(setImmediate);
+    await waitFor(`${answered} answers`, () => this.answered >= answered, { pauseMs: 1 });
   }
 }
 

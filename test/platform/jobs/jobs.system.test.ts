@@ -13,6 +13,7 @@ import {
   type JobRunnerOptions,
   schedule,
 } from '../../../src/platform/jobs/job-runner.ts';
+import { waitFor } from '../../support/polling.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { isCode } from '../database/fixtures.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
@@ -199,7 +200,7 @@ describe('durable jobs', () => {
     await plan('one');
     const here = runner({ work: slow }, { leaseMs: 60_000 });
     await here.poll();
-    while ((await jobs())[0]?.value.lease === null) await new Promise(setImmediate);
+    await waitFor('the lease of the job', async () => (await jobs())[0]?.value.lease !== null);
     const there = runner(
       { work: handler },
       { owner: 'there', rows: await openRows(opened.store, authenticator) },
@@ -223,9 +224,9 @@ describe('durable jobs', () => {
     const here = runner({ work: slow }, { leaseMs: 30 });
     await here.poll();
     const until = async () => (await jobs())[0]?.value.lease?.until ?? 0;
-    while ((await until()) === 0) await new Promise(setImmediate);
+    await waitFor('the lease of the job', async () => (await until()) !== 0);
     now += 1_000_000;
-    while ((await until()) < now) await new Promise(setImmediate);
+    await waitFor('the renewal of the lease', async () => (await until()) >= now);
     end.resolve();
     await here.idle();
     assert.deepEqual(await jobs(), []);
@@ -287,7 +288,7 @@ describe('durable jobs', () => {
     for (let i = 0; i < 50; i += 1) await plan(`j${i}`);
     const work = runner({ work: handler }, { concurrency: 3, pollMs: 5 });
     work.start();
-    while ((await jobs()).length > 0) await new Promise(setImmediate);
+    await waitFor('the jobs to end', async () => (await jobs()).length === 0);
     await work.stop();
     assert.deepEqual([done, most], [50, 3]);
   });

@@ -15,7 +15,8 @@ import type { KeyBackend } from '../../../src/server/supervisor/key-backend.ts';
 import { LocalKeys } from '../../../src/server/supervisor/local-keys.ts';
 import { shareOf, twoOfThree } from '../../seal-rotation/commands.ts';
 import { createKey } from '../../support/bindings.ts';
-import { newSeal, startHost, until } from './site.ts';
+import { waitFor } from '../../support/polling.ts';
+import { newSeal, startHost } from './site.ts';
 
 interface Subject extends AsyncDisposable {
   readonly keys: KeyBackend;
@@ -50,7 +51,7 @@ const subjects: Readonly<Record<string, () => Promise<Subject>>> = {
       keys,
       async reboot() {
         await host.reboot();
-        await until(() => host.running().listener.sessions[0]?.client);
+        await waitFor('the client of the first session', () => host.running().listener.sessions[0]?.client);
         await keys.connected();
         return keys;
       },
@@ -154,7 +155,7 @@ for (const [name, open] of Object.entries(subjects))
       // A new API process asks for new pairs, and finds the same engines.
       const pairs = second.opened.length;
       second.running.requestPair('fast');
-      await until(() => second.opened.length > pairs);
+      await waitFor('a new pair of connections', () => second.opened.length > pairs);
       const opened = await second.engine.call('decrypt', { ...key, ciphertext, context, check: false });
       assert.deepEqual(opened.plaintext, plaintext);
       assert.ok(existsSync(`${path}.generation-1`));

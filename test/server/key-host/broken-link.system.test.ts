@@ -12,8 +12,9 @@ import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import { startServer } from '../../support/server.ts';
-import { type Host, startHost, until } from './site.ts';
+import { type Host, startHost } from './site.ts';
 
 await fileNeedsOneServer('it rotates the seal in place');
 
@@ -81,15 +82,15 @@ test('a link that breaks at every step of a rotation loses no key', async () => 
   const due = breakAtEveryStep(host);
   const seal = () => host.running().seal.describe();
   writePermit(host.path, { change: 'rotate' });
-  await until(async () => {
+  await waitFor('the second generation of the seal', async () => {
     await assert.rejects(callOperator(data, 'RotateSeal', {}), /The key host/);
     return seal().Generation === 2;
   });
-  await until(() => !seal().Rotating);
+  await waitFor('the rotation to end', () => !seal().Rotating);
   assert.deepEqual([...due], []);
   assert.equal(openByFile(loadSeal(host.path).seal).former, undefined);
   const status = () => callOperator(data, 'GetStatus', {}).catch(() => undefined);
-  await until(async () => (await status())?.Endpoint);
+  await waitFor('the endpoint of the server', async () => (await status())?.Endpoint);
 
   // After a restart of both sides, only what was stored counts.
   await server.kill();
@@ -99,5 +100,5 @@ test('a link that breaks at every step of a rotation loses no key', async () => 
   assert.equal((await kms('Decrypt', { CiphertextBlob })).Plaintext, 'a2VwdA==');
   assert.equal(succeeded(await s3Caller(server)('GET', '/files/one')), 'kept');
   const again = closing.adopt(new HsmUser(server, user.ca), (open) => open.close());
-  await until(() => again.login(cluster.id, cluster.hsm).catch(() => undefined));
+  await waitForSuccess('a login to the HSM', () => again.login(cluster.id, cluster.hsm));
 });

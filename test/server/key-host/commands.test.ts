@@ -17,7 +17,8 @@ import type { KeyHostState } from '../../../src/server/key-host/operator.ts';
 import { shareOf, twoOfThree } from '../../seal-rotation/commands.ts';
 import { load } from '../../settings/settings-fixture.ts';
 import { startKeyHost } from '../../support/key-host.ts';
-import { type Host, startHost, until } from './site.ts';
+import { waitFor } from '../../support/polling.ts';
+import { type Host, startHost } from './site.ts';
 
 const noShares = () => assert.fail('shares are sent to the key host');
 
@@ -94,7 +95,9 @@ test('a key host admits no server while its key cannot be read or replaced', asy
 
   writeFileSync(host.keyFile, 'damaged');
   process.kill(host.pid, 'SIGHUP');
-  await until(() => host.logged().includes('The key host accepts no server.'));
+  await waitFor('the key host to accept no server', () =>
+    host.logged().includes('The key host accepts no server.'),
+  );
   assert.deepEqual(await connections(), []);
   await assert.rejects(connect(), { code: 'unavailable' });
 

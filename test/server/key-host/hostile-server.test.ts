@@ -29,8 +29,9 @@ import {
 import { apiProcessPlan } from '../../../src/server/supervisor/api-process-sandbox.ts';
 import type { KeyBackend } from '../../../src/server/supervisor/key-backend.ts';
 import { loadSettings } from '../../../src/settings/settings.ts';
+import { waitFor } from '../../support/polling.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
-import { type Host, LOOPBACK, startHost, until } from './site.ts';
+import { type Host, LOOPBACK, startHost } from './site.ts';
 
 interface Vector {
   readonly message: keyof typeof keyHostMessages;
@@ -117,7 +118,9 @@ test('only listed addresses connect, and a change of the list or the key ends al
 
   listener.admit({ key: host.key, networks: ['192.0.2.0/24'] });
   assert.equal(listener.sessions.length, 0);
-  await until(() => /its setting machines allows this machine/.test(keys.obstacle?.message ?? ''));
+  await waitFor('the obstacle that names the setting machines', () =>
+    /its setting machines allows this machine/.test(keys.obstacle?.message ?? ''),
+  );
   assert.ok(host.events.includes('unknown-client-refused 127.0.0.1 its address is not allowed'));
   const { KeyHost, Generation } = await keys.call({ call: 'describe' });
   assert.deepEqual([KeyHost?.Problem !== undefined, Generation], [true, 1]);
@@ -234,7 +237,7 @@ test('engines that cannot start are an obstacle with its cause', async () => {
   const keys = await host.connect();
   rmSync(host.path);
   const engines = keys.startEngines({ onPair: () => assert.fail(), onFatal: assert.fail, log() {} });
-  await until(() => keys.obstacle);
+  await waitFor('an obstacle', () => keys.obstacle);
   assert.match(keys.obstacle?.message ?? '', /cannot run its engines: There is no seal at/);
   await engines.stop();
 });
@@ -259,7 +262,7 @@ test('a rotation is refused while another server is connected, or could come bac
   other.recordUse();
   await other.call({ call: 'check' });
   other.close();
-  await until(() => host.running().listener.sessions.length === 1);
+  await waitFor('a single session', () => host.running().listener.sessions.length === 1);
   await assert.rejects(keys.call(ROTATE), /:\/copy has used the same seal/);
   rmSync(usersNotePath(host.path));
   assert.equal((await rotate(host, keys)).Generation, 2);

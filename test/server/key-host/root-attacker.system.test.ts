@@ -19,10 +19,10 @@ import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startKeyHost } from '../../support/key-host.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { unseen } from '../../system/chaos/processes.ts';
 import { filesIn, findSecrets, knownSecrets, memoryOf, readDatabase } from './root-attacker.ts';
-import { until } from './site.ts';
 
 await fileNeedsOneServer('it reads the files and the memory of one server');
 
@@ -149,7 +149,9 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
     const refused = assert.rejects(engine.call('sign', forgery), { code: 'unavailable' });
     const request = { KeyId: signer.facts.keyId, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
     assert.ok((await anyCaller(server)('kms:Sign', request)).status >= 500);
-    await until(() => /has another pre-shared key/.test(keys.obstacle?.message ?? ''));
+    await waitFor('the obstacle of another pre-shared key', () =>
+      /has another pre-shared key/.test(keys.obstacle?.message ?? ''),
+    );
     engine.close();
     await refused;
   });

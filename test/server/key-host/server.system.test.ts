@@ -13,8 +13,8 @@ import { freeAddress } from '../../support/free-address.ts';
 import { startKeyHost } from '../../support/key-host.ts';
 import { machinesFlag } from '../../support/machines-setting.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startServer } from '../../support/server.ts';
-import { until } from './site.ts';
 
 await fileNeedsOneServer('it changes the seal in place');
 
@@ -48,8 +48,13 @@ const probe = (path: string): Promise<string> =>
     (response) => response.text(),
     () => '',
   );
-const unreadyBecause = (reason: RegExp) => until(async () => reason.test(await probe('/readyz')));
-const ready = () => until(async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.ok);
+const unreadyBecause = (reason: RegExp) =>
+  waitFor(`/readyz to match ${reason}`, async () => reason.test(await probe('/readyz')));
+const ready = () =>
+  waitFor(
+    'the server to be ready',
+    async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.ok,
+  );
 
 const { KeyId } = (await kms('CreateKey')).KeyMetadata;
 const { CiphertextBlob } = await kms('Encrypt', { KeyId, Plaintext: 'a2VwdA==' });

@@ -13,14 +13,8 @@ import { HostedSeal } from '../../../src/server/key-host/hosted-seal.ts';
 import { KeyHostListener } from '../../../src/server/key-host/listener.ts';
 import { UseRecord } from '../../../src/server/key-host/use-record.ts';
 import { machinesFlag } from '../../support/machines-setting.ts';
-import { createBackoff } from '../../support/polling.ts';
 
 export const LOOPBACK = ['127.0.0.1'];
-
-export async function until(holds: () => unknown): Promise<void> {
-  const pause = createBackoff();
-  while (!(await holds())) await pause();
-}
 
 /** Returns a new seal in a folder of its own, as a key host creates it. */
 export async function newSeal(place: 'server' | 'key-host' = 'key-host') {

@@ -7,9 +7,10 @@ import { after, test } from 'node:test';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Status } from '../../../src/operator/operations/get-status.ts';
-import { cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
+import { cloudHsmClient, HsmUser } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startServer } from '../../support/server.ts';
 
 await fileNeedsOneServer('a node has no HSMs of its own');

@@ -8,9 +8,9 @@ import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
-import { until } from '../../backup/site.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startNodes } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -55,14 +55,17 @@ test('the nodes share one port, and each has its own metrics', async () => {
 test('one reload reaches every node', async () => {
   writeFileSync(config, 'nodes: 2\nadmin-listen: 127.0.0.1:0\nlog-level: debug\n');
   assert.match((await lockholm(['admin', 'reload', '--data', server.data], { cwd })).stdout, /log-level/);
-  await until(async () => server.logged().match(/the settings were reloaded/g)?.length === 2);
+  await waitFor(
+    'two reloads of the settings',
+    async () => server.logged().match(/the settings were reloaded/g)?.length === 2,
+  );
 });
 
 test('a node that dies is restarted on the same port', async () => {
   const [killed = 0] = apiProcesses();
   process.kill(killed, 'SIGKILL');
   // A dying process loses its command line before its socket, which until then gets connections.
-  await until(async () => !existsSync(`/proc/${killed}`));
+  await waitFor('the killed process to end', async () => !existsSync(`/proc/${killed}`));
   await callOnNewConnections();
   for (const data of folders)
     assert.equal(

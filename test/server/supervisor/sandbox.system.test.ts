@@ -9,9 +9,9 @@ import { initRepository } from '../../../src/backup/repository/folder.ts';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import type { Status } from '../../../src/operator/operations/get-status.ts';
-import { until } from '../../backup/site.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
+import { waitFor } from '../../support/polling.ts';
 import { processesOf } from '../../support/processes.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
 import { assertDigestFallback } from './digest-fallback.ts';
@@ -70,7 +70,7 @@ describe('a server with a long data path, and its seal in another folder', { ski
     const [apiProcess, before] = [apiProcessOf(server), await expiry()];
     renewSecret(200);
     await run(server, 'admin', 'reload');
-    await until(async () => (await expiry()) !== before);
+    await waitFor('a new expiry', async () => (await expiry()) !== before);
     assert.equal(apiProcessOf(server), apiProcess);
   });
 
@@ -81,11 +81,17 @@ describe('a server with a long data path, and its seal in another folder', { ski
     for (const name of fs.readdirSync(path('unmounted')))
       fs.renameSync(path('unmounted', name), path('mounted', name));
     fs.renameSync(path('mounted'), path('backup'));
-    await until(async () => apiProcessOf(server) !== apiProcess && (await statusOf(server)) !== undefined);
+    await waitFor(
+      'a new API process that answers',
+      async () => apiProcessOf(server) !== apiProcess && (await statusOf(server)) !== undefined,
+    );
     assert.match(server.logged(), /the API process restarts, because its sandbox.*"setting":"backup"/);
     const restarted = Date.now();
     await run(server, 'account', 'create-access-key', '000000000000');
-    await until(async () => Date.parse((await statusOf(server))?.Backup.NewestPoint ?? '') > restarted);
+    await waitFor(
+      'a recovery point after the restart',
+      async () => Date.parse((await statusOf(server))?.Backup.NewestPoint ?? '') > restarted,
+    );
   });
 
   test('writes a snapshot to a folder that a reload has named', async () => {

@@ -8,6 +8,7 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
+import { waitFor } from '../../support/polling.ts';
 
 type Name = 'api-process' | 'fast' | 'slow';
 const names: readonly Name[] = ['api-process', 'fast', 'slow'];
@@ -30,15 +31,6 @@ function start(mode = 'plain', drainMs = 60_000): ChildProcess {
   supervisor = spawn(process.execPath, arguments_, { stdio: ['ignore', 'ignore', 'inherit'] });
   return supervisor;
 }
-
-async function until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> {
-  for (let attempt = 0; attempt < 10_000; attempt += 1) {
-    const seen = await look();
-    if (seen !== undefined) return seen;
-    await sleep(10);
-  }
-  return assert.fail(`waited in vain for ${what}`);
-}
 const read = (name: string): string | undefined => {
   const path = join(folder, name);
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
@@ -52,9 +44,9 @@ async function ask(path = '/'): Promise<string | undefined> {
   }
 }
 const served = (): Promise<string> =>
-  until('an answer', () => (read('port') === undefined ? undefined : ask()));
+  waitFor('an answer', () => (read('port') === undefined ? undefined : ask()));
 const pids = (): Promise<Record<Name, number>> =>
-  until('three children', () => {
+  waitFor('three children', () => {
     try {
       const seen = JSON.parse(read('pids') ?? '{}') as Record<Name, number>;
       return names.every((name) => seen[name] > 0) ? seen : undefined;
@@ -71,7 +63,7 @@ const alive = (pid: number): boolean => {
   }
 };
 const allGone = (of: Record<Name, number>): Promise<true> =>
-  until('the end of every child', () => (names.some((name) => alive(of[name])) ? undefined : true));
+  waitFor('the end of every child', () => (names.some((name) => alive(of[name])) ? undefined : true));
 const exitOf = async (child: ChildProcess): Promise<unknown> => (await once(child, 'exit'))[0];
 
 test('the API process and the engines are connected, and each one that ends is restarted and reconnected', async () => {
@@ -80,7 +72,7 @@ test('the API process and the engines are connected, and each one that ends is r
   for (const name of [...names, ...names]) {
     const before = await pids();
     process.kill(before[name], 'SIGKILL');
-    await until('a new process', async () => ((await pids())[name] === before[name] ? undefined : true));
+    await waitFor('a new process', async () => ((await pids())[name] === before[name] ? undefined : true));
     assert.match(await served(), /^[0-9a-f]{32}$/);
     const after = await pids();
     for (const other of names) assert.equal(after[other] === before[other], other !== name, other);
@@ -96,7 +88,7 @@ for (const stopped of [['fast'], ['slow'], ['fast', 'slow']] as const) {
     const before = await pids();
     for (const lane of stopped) process.kill(before[lane], 'SIGSTOP');
     for (const lane of stopped) {
-      await until(`the end of the ${lane} engine`, () => (alive(before[lane]) ? undefined : true));
+      await waitFor(`the end of the ${lane} engine`, () => (alive(before[lane]) ? undefined : true));
       assert.equal(read(`silent-${lane}`), 'true');
     }
     assert.match(await served(), /^[0-9a-f]{32}$/);
@@ -111,7 +103,7 @@ test('an API process that does not answer is restarted, and the engines continue
   await served();
   const before = await pids();
   process.kill(before['api-process'], 'SIGSTOP');
-  await until('the end of the API process', () => (alive(before['api-process']) ? undefined : true));
+  await waitFor('the end of the API process', () => (alive(before['api-process']) ? undefined : true));
   assert.match(await served(), /^[0-9a-f]{32}$/);
   const after = await pids();
   assert.deepEqual([after.fast, after.slow], [before.fast, before.slow]);
@@ -123,7 +115,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     await served();
     const children = await pids();
     const answer = ask('/slow-answer');
-    await until('the request', () => read('accepted'));
+    await waitFor('the request', () => read('accepted'));
     running.kill(signal);
     assert.equal(await exitOf(running), 0);
     assert.match((await answer) ?? '', /^[0-9a-f]{32}$/);
@@ -169,7 +161,7 @@ test('a second signal does not wait for the API process', async () => {
   const running = start('stubborn', 60_000);
   await served();
   running.kill('SIGTERM');
-  await until('the first signal', () => (existsSync(join(folder, 'drain')) ? true : undefined));
+  await waitFor('the first signal', () => (existsSync(join(folder, 'drain')) ? true : undefined));
   running.kill('SIGTERM');
   assert.equal(await exitOf(running), 0);
 });
@@ -192,7 +184,7 @@ test('a missing seal stops the server only if no engine has the root key', async
   rmSync(join(folder, 'seal'));
   const before = await pids();
   process.kill(before.slow, 'SIGKILL');
-  await until('a new process', async () => ((await pids()).slow === before.slow ? undefined : true));
+  await waitFor('a new process', async () => ((await pids()).slow === before.slow ? undefined : true));
   await served();
   const { fast, slow } = await pids();
   process.kill(fast, 'SIGKILL');

@@ -11,9 +11,9 @@ import {
   policyOf,
   succeeded,
 } from '../../support/any-service.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { ebsClient } from '../../support/ebs.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { type Credentials, readCredentials } from '../../system/clients/environment.ts';
 

@@ -11,6 +11,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { openSqliteStore } from '../../../src/platform/database/sqlite/store.ts';
+import { waitFor } from '../../support/polling.ts';
 import { rounds, seeded } from '../../support/random.ts';
 import type { TestServer } from '../../support/server.ts';
 import { readCredentials } from '../clients/environment.ts';
@@ -94,7 +95,7 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
 
   const stop = new AbortController();
   const load = Promise.all(workers.map((worker) => worker.run(stop.signal)));
-  while (book.acknowledged.length < WARM) await sleep(10);
+  await waitFor('the first acknowledged changes', () => book.acknowledged.length >= WARM);
   await killInTurn(victim, (killed) => {
     if (killed % 10 === 0 || killed === kills)
       say(`${killed} of ${kills} kills, ${book.acknowledged.length} calls acknowledged`);

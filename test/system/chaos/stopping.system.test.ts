@@ -6,8 +6,8 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { readJournal } from './journal.ts';
 import { isAlive, partsOf, unseen } from './processes.ts';
@@ -65,7 +65,9 @@ test('SIGTERM finishes requests in flight, then exits with 0', { skip: unseen },
   );
   const answers = calls.map(({ sent }) => once(sent, 'response') as Promise<[IncomingMessage]>);
   const stopped = server.stop();
-  while (!(await refused(server.endpoint))) await sleep(5);
+  await waitFor('the server to refuse connections', () => refused(server.endpoint), {
+    pauseMs: 5,
+  });
   for (const { sent, rest } of calls) sent.end(rest);
   const ids: string[] = [];
   for (const answer of answers) {

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { waitFor } from '../../support/polling.ts';
 import type { Random } from '../../support/random.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { kill, type Part, partsOf, survivors } from './processes.ts';
@@ -44,12 +45,12 @@ export class Victim {
 
   /** Resolves when it serves again. Rejects when that takes too long. */
   async healthy(): Promise<void> {
-    for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline; await sleep(20)) {
+    const isHealthy = async () => {
       const response = await fetch(`${this.#server.endpoint}/healthz`).catch(() => undefined);
       await response?.body?.cancel();
-      if (response?.status === 200) return;
-    }
-    throw new Error(`not healthy again in ${TIMEOUT_MS} ms`);
+      return response?.status === 200;
+    };
+    await waitFor('the server to be healthy again', isHealthy, { timeoutMs: TIMEOUT_MS, pauseMs: 20 });
   }
 
   /** No child outlives the server, which is started again at once. */

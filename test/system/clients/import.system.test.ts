@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import {
   ExpirationModelType,
@@ -20,7 +19,7 @@ import {
 import { parseEnvelope } from '../../../src/audit-verifier/log/entry.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { readJournal } from '../../../src/cli/commands/audit/journal.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { wraps } from '../../support/wrapping.ts';
@@ -148,7 +147,7 @@ test('material that expired while the server was down is refused at once, and er
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('x') });
   kms.destroy();
   await first.kill();
-  while (Date.now() <= ValidTo.getTime()) await sleep(50);
+  await waitFor('the key material to expire', () => Date.now() > ValidTo.getTime(), { pauseMs: 50 });
   const second = await startServer({ data });
   const again = client(second);
   try {

@@ -21,7 +21,8 @@ import {
   KMSInvalidStateException,
   UpdateCustomKeyStoreCommand,
 } from '@aws-sdk/client-kms';
-import { cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
+import { cloudHsmClient, HsmUser } from '../../support/cloudhsm.ts';
+import { waitFor } from '../../support/polling.ts';
 import { killProcesses, processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';

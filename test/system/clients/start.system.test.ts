@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
 import { start } from 'lockholm';
-import { until } from '../../backup/site.ts';
+import { waitFor } from '../../support/polling.ts';
 
 // Subjects: lib/ src/operator/dev/ src/operator/init/
 
@@ -38,7 +38,7 @@ test('a server stops when the process that started it is killed', async () => {
     encoding: 'utf8',
   });
   assert.match(stdout, /^http:/);
-  await until(() =>
+  await waitFor('the server to stop', () =>
     fetch(`${stdout}/healthz`).then(
       () => false,
       () => true,

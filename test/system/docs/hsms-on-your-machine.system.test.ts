@@ -14,11 +14,11 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { type HsmMachine, spawnHsmMachine } from '../../support/hsm-machine.ts';
+import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -113,7 +113,7 @@ test('the key works after a rotation of the domain key and a restart of the serv
   await server.stop();
   server = await start();
   await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
-  await waitFor('the key', () => encrypt().catch(() => undefined));
+  await waitForSuccess('the key', () => encrypt());
 });
 
 test('taking the network off the allow-list disconnects the host and its HSMs', async () => {

@@ -22,11 +22,11 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { DecryptCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
+import { waitFor } from '../../support/polling.ts';
 
 // Subjects: src/server/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/commands/machine
 // Subjects: src/cli/commands/init src/cli/commands/seal docs/deployment/key-host.md docs/deployment/hosts.md

@@ -13,7 +13,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../../src/backup/repository/folder.ts';
-import { until } from '../../backup/site.ts';
 import { startInRecoveryMode } from '../../recovery/recovery-mode.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
@@ -21,6 +20,7 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { writeNextProgram } from '../../support/next-version.ts';
 import { createRootKey, startNodes } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
@@ -124,7 +124,10 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   t.after(() => newer.kill() && exited);
   const started = endpointOf(newer);
   const probe = (path: string) => fetch(`http://${admin}/${path}`).catch(() => undefined);
-  await Promise.race([started, until(async () => (await probe('livez'))?.status === 200)]);
+  await Promise.race([
+    started,
+    waitFor('the node to be live', async () => (await probe('livez'))?.status === 200),
+  ]);
   assert.match((await (await probe('readyz'))?.text()) ?? '', /run lockholm admin upgrade/);
 
   const onOlder = kmsOf(older.endpoint, cluster.credentials);
@@ -142,10 +145,10 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   ];
   const upgraded = await runShell(script.join('\n'), { cwd, env });
   assert.match(upgraded.stdout, /now has schema/, upgraded.stderr);
-  await until(async () => older.logged().includes('the node stops'));
+  await waitFor('the older node to announce its stop', async () => older.logged().includes('the node stops'));
   pending.end('{}');
   assert.equal((await answered)[0].statusCode, 503);
-  await until(async () => !isRunning(older.pid));
+  await waitFor('the older node to end', async () => !isRunning(older.pid));
   assert.notEqual(await older.stop(), 0);
 
   await sql(url, 'SELECT FROM lockholm.added');

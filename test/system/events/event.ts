@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { allProblems } from '../../../src/operator/subsystems.ts';
-import { type Checker, type Load, type Result, until } from '../../../tools/cluster/checker.ts';
+import type { Checker, Load, Result } from '../../../tools/cluster/checker.ts';
 import type { Client } from '../../../tools/cluster/client.ts';
+import { waitFor } from '../../support/polling.ts';
 import type { SiteServer } from '../../tools/cluster/site.ts';
 
 /** One server, or several nodes. */
@@ -26,7 +27,7 @@ export const underLoad =
     stage.checker.run(stage.clients, async (load) => void (await happen(stage, load)));
 
 export const untilProbe = (node: SiteServer, path: string, status: number) =>
-  until(`${path} answers ${status}`, async () => (await node.probe(path)) === status);
+  waitFor(`${path} answers ${status}`, async () => (await node.probe(path)) === status);
 
 export const untilReady = ({ nodes }: Stage) =>
   Promise.all(nodes.map((node) => untilProbe(node, '/readyz', 200)));
@@ -62,7 +63,7 @@ export async function runEvent<S extends Stage>(
   const result = await event(stage);
   let problems: readonly string[] = [];
   const raised = new Set<string>();
-  await until('every problem has ended', async () => {
+  await waitFor('every problem has ended', async () => {
     problems = (await Promise.all(stage.nodes.map(problemsOf))).flat();
     for (const kind of problems) if (ALARMS.includes(kind) && kind !== expected) raised.add(kind);
     return problems.length === 0 || raised.size > 0;

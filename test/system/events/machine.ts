@@ -18,9 +18,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { initRepository } from '../../../src/backup/repository/folder.ts';
-import { Checker, until } from '../../../tools/cluster/checker.ts';
+import { Checker } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { reservePorts } from '../../support/free-address.ts';
+import { waitFor } from '../../support/polling.ts';
 import { SiteServer } from '../../tools/cluster/site.ts';
 import { descendantsOf, kill, survivors } from '../chaos/processes.ts';
 import { readCredentials } from '../clients/environment.ts';
@@ -76,11 +77,11 @@ export async function startMachine(started: AsyncDisposableStack) {
       processes.forEach(kill);
       await node.server.kill();
       assert.deepEqual(await survivors(processes, 60_000), []);
-      await until('the disk is unmounted', () => spawnSync('umount', [disk]).status === 0);
+      await waitFor('the disk is unmounted', () => spawnSync('umount', [disk]).status === 0);
       // Another test's mount namespace may have a copy of the mount, and mounting again would then reuse the
       // file system that was shut down. Removing the mount point detaches every copy.
       rmdirSync(disk);
-      await until('the loop device is free', () => execFileSync('losetup', ['-j', image]).length === 0);
+      await waitFor('the loop device is free', () => execFileSync('losetup', ['-j', image]).length === 0);
       mkdirSync(disk);
       execFileSync('mount', mount);
       assert.ok(!existsSync(unsynced) || readFileSync(unsynced, 'utf8') === '', 'the cut has lost no cache');

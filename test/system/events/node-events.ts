@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { type S3Call, s3Caller } from '../../s3/s3-raw.ts';
 import { startHaproxy } from '../../support/haproxy.ts';
@@ -15,6 +14,7 @@ import {
   userName,
   versionedKey,
 } from '../../support/linearizability-workloads.ts';
+import { waitFor } from '../../support/polling.ts';
 import { sql } from '../../support/postgres.ts';
 import { postgresFolder } from '../../support/programs.ts';
 import { runOnDisk, type Site, type SiteNode } from '../../tools/cluster/site.ts';
@@ -68,7 +68,7 @@ export const restartDatabase = underLoad<Site>(async (site) => {
   await site.primary().stop('immediate');
   try {
     node.signalApiProcess('SIGKILL');
-    await until('the API process waits', () =>
+    await waitFor('the API process waits', () =>
       node.server.logged().includes('waits for the database', logged),
     );
     assert.deepEqual([await node.probe('/livez'), await node.probe('/readyz')], [200, 503]);
@@ -86,7 +86,7 @@ export const fillDisk = underLoad<Site>(async (site, load) => {
     node.server.logged().includes('No space left', logged[i]);
   const hasEnded = () => sql(site.primary().url, 'SELECT').then(() => false, Boolean);
   try {
-    await until('calls fail for lack of space', async () => {
+    await waitFor('calls fail for lack of space', async () => {
       await runOnDisk('cat /dev/zero >> filler || true', disk);
       return load.failed.length >= 20 && (nodes.some(hasReported) || (await hasEnded()));
     });
@@ -107,7 +107,7 @@ export const failOver = underLoad<Site>(async (site, load) => {
   await sql(url, "ALTER SYSTEM SET synchronous_standby_names = '*'");
   await sql(url, 'SELECT pg_reload_conf()');
   const synchronous = "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'";
-  await until('the standby is synchronous', async () => (await sql(url, synchronous)).length > 0);
+  await waitFor('the standby is synchronous', async () => (await sql(url, synchronous)).length > 0);
   await load.progress();
   await site.failOver(standby);
   await untilReady(site);
@@ -119,7 +119,7 @@ async function whileLosingAnswers({ nodes }: Site, work: () => Promise<unknown>)
   for (const { link } of nodes) link.loseEvery = 7;
   try {
     await work();
-    await until('each node has lost answers', () =>
+    await waitFor('each node has lost answers', () =>
       nodes.every(({ link }, i) => link.lostAnswers > (before[i] ?? 0)),
     );
   } finally {
@@ -190,7 +190,7 @@ export async function assertLinearizableCalls(site: Site, rounds: number): Promi
 export async function restartBehindHaproxy(site: Site) {
   await using haproxy = startHaproxy({ ...site, port: site.sparePort, databases: [] });
   const endpoint = `http://127.0.0.1:${site.sparePort}`;
-  await until('HAProxy listens', () =>
+  await waitFor('HAProxy listens', () =>
     fetch(`${endpoint}/healthz`).then(
       ({ ok }) => ok,
       () => false,
@@ -201,11 +201,11 @@ export async function restartBehindHaproxy(site: Site) {
     for (const [i, node] of site.nodes.entries()) {
       const from = haproxy.logged().length;
       await node.stop();
-      await until('HAProxy marks the node down', () =>
+      await waitFor('HAProxy marks the node down', () =>
         haproxy.logged().includes(`answering/node${i + 1} is DOWN`, from),
       );
       await node.start();
-      await until('HAProxy marks the node up', () =>
+      await waitFor('HAProxy marks the node up', () =>
         haproxy.logged().includes(`answering/node${i + 1} is UP`, from),
       );
     }

@@ -7,10 +7,10 @@ import { renameSync, rmSync, statfsSync, symlinkSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { until } from '../../../tools/cluster/checker.ts';
 import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
 import { NbdClient } from '../../support/nbd-client.ts';
+import { waitFor } from '../../support/polling.ts';
 import { processesOf } from '../../support/processes.ts';
 import type { TestServer } from '../../support/server.ts';
 import { fill } from '../chaos/children/disk.ts';
@@ -68,13 +68,13 @@ async function attachVolume(server: TestServer): Promise<string> {
   const created = await ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true });
   const VolumeId = element(created, 'volumeId');
   const state = async () => element(await ec2('DescribeVolumes', { VolumeIds: [VolumeId] }), 'status');
-  await until('the volume is available', async () => (await state()) === 'available');
+  await waitFor('the volume is available', async () => (await state()) === 'available');
   await ec2('AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
   return VolumeId;
 }
 
 async function connect(server: TestServer, VolumeId: string): Promise<NbdClient> {
-  const { Port, Identity, PreSharedKey } = await until('the volume is served', async () => {
+  const { Port, Identity, PreSharedKey } = await waitFor('the volume is served', async () => {
     const { status, text } = await anyCaller(server)('lockholm:GetVolumeConnection', { VolumeId });
     return status === 200 && JSON.parse(text);
   });
@@ -110,7 +110,7 @@ export const cutPower = underLoad<Machine>(async ({ node, cutPower }, load) => {
     }),
   );
   const wanted = WRITES + randomInt(WRITES);
-  await until('objects and sectors are written', () => Math.min(objects.size, sectors.size) >= wanted);
+  await waitFor('objects and sectors are written', () => Math.min(objects.size, sectors.size) >= wanted);
   await cutPower();
   await writers;
   await node.start();
@@ -128,7 +128,7 @@ export const fillDisk = underLoad<Machine>(async (machine, load) => {
   const { bavail, bsize } = statfsSync(disk);
   try {
     execFileSync('fallocate', ['-l', `${bavail * bsize - 16 * 1024 ** 2}`, ballast]);
-    await until('calls fail for lack of space', () => {
+    await waitFor('calls fail for lack of space', () => {
       fill(ballast);
       return load.failed.length >= 20;
     });
@@ -154,7 +154,7 @@ export const unmountRepository = underLoad<Machine>(async (machine, load) => {
   const { repository } = machine;
   renameSync(repository, `${repository}-away`);
   try {
-    await until('the backup fails', async () =>
+    await waitFor('the backup fails', async () =>
       (await statusOf(machine)).Problems.some(({ Kind }) => Kind === 'BackupFailing'),
     );
     await load.progress();
@@ -167,10 +167,10 @@ export const stayOffForWeekend = underLoad<Machine>(async (machine) => {
   const { node } = machine;
   await node.stop();
   await node.start([], node.data, import.meta.resolve('./weekend.ts'));
-  await until('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');
+  await waitFor('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');
   assert.ok((await statusOf(machine)).Problems.every(({ Kind }) => Kind !== 'ClockJumped'));
   node.signalApiProcess('SIGUSR2');
-  await until('deletions resume', async () => (await statusOf(machine)).Jobs.Clock === 'trusted');
+  await waitFor('deletions resume', async () => (await statusOf(machine)).Jobs.Clock === 'trusted');
   // The clients of the later events need the real time.
   await node.stop();
   await node.start();
@@ -185,8 +185,8 @@ export const moveClock = underLoad<Machine>(async (machine) => {
   const answer = async () => `${await client?.iam('ListUsers', {}).then(() => 'accepted', String)}`;
   for (const expected of [/expired/, /accepted/, /not yet current/, /accepted/]) {
     node.signalApiProcess('SIGUSR2');
-    await until(`a signature is ${expected.source}`, async () => expected.test(await answer()));
+    await waitFor(`a signature is ${expected.source}`, async () => expected.test(await answer()));
     if (expected.test('expired'))
-      await until('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');
+      await waitFor('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');
   }
 });

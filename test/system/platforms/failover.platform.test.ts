@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { until } from '../../../tools/cluster/checker.ts';
 import { Ledger } from '../../recovery/site.ts';
+import { waitForSuccess } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { type Fault, faults } from './failover/faults.ts';
 import { measurePauses, prepareCalls } from './failover/pauses.ts';
@@ -55,7 +55,7 @@ async function runRound({ cause, losesWrites, isOutage }: Fault): Promise<string
     revocations.during(site.client, () => ledger.underLoad([site.client.kms], fault, KEY_EVERY_MS)),
   );
   for (const client of site.nodeClients) {
-    await until('the node serves', () => client.kms.listKeys({}).catch(() => false));
+    await waitForSuccess('the node serves', () => client.kms.listKeys({}));
     await ledger.assertKept(client.kms);
     await revocations.assertRefused(client);
   }

@@ -9,7 +9,6 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
 import { createFetch } from '../../../src/base/net/fetch.ts';
 import { DIRECT } from '../../../src/base/net/outgoing.ts';
@@ -18,6 +17,7 @@ import { launchBrowser } from '../../support/console.ts';
 import { runShell } from '../../support/documents.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { createColleague, createProviderTls, loginLineIn } from '../../support/login.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startProductionServer } from '../../support/production-server.ts';
 import { keycloakArchive, requirePrograms } from '../../support/programs.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -104,7 +104,9 @@ async function startKeycloak(home: string): Promise<() => Promise<unknown>> {
   });
   // It may listen before it has imported the realm.
   const send = createFetch({ ...DIRECT, ca: readFileSync(tls.caFile, 'utf8') });
-  while (!(await send(`${keycloakUrl}/realms/acme`)).ok) await delay(500);
+  await waitFor('Keycloak to start', async () => (await send(`${keycloakUrl}/realms/acme`)).ok, {
+    timeoutMs: 900_000,
+  });
   return () => (child.kill() ? exited : Promise.resolve());
 }
 

@@ -12,6 +12,7 @@ import { CreateBucketCommand, PutBucketEncryptionCommand } from '@aws-sdk/client
 import { parse, stringify } from 'yaml';
 import { blockWith } from '../../support/documents.ts';
 import { lockholmMain } from '../../support/environment.ts';
+import { waitForSuccess } from '../../support/polling.ts';
 import { createToken } from '../../support/tokens.ts';
 import {
   addressOf,
@@ -31,7 +32,7 @@ import {
 } from './containers/chart.ts';
 import { PUSHED_IMAGE } from './containers/images.ts';
 import { MACHINE_ADDRESS } from './containers/namespaces.ts';
-import { eventually, startDaemon } from './containers/shell.ts';
+import { startDaemon } from './containers/shell.ts';
 
 const POD_NETWORK = `${MACHINE_ADDRESS.replace(/\d+$/, '0')}/24`;
 const UPGRADE = blockWith('docs/operations/upgrading.md', 'helm upgrade');
@@ -60,7 +61,9 @@ async function addTenantMachine(): Promise<void> {
   const machines = JSON.stringify([{ kind: 'server', profile: 'shop' }]);
   const host = `serve --as tenant-hsm-host --machines '${machines}' --data hsms --devices devices.yaml`;
   startDaemon('bash', ['-c', `cd '${folder}'; exec '${process.execPath}' '${lockholmMain}' ${host}`]);
-  await eventually(() => run(`lockholm machine list --profile shop --json | grep '"Connected": true'`));
+  await waitForSuccess('a connected machine', () =>
+    run(`lockholm machine list --profile shop --json | grep '"Connected": true'`),
+  );
   await run(`lockholm key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop
     lockholm key create payroll --key-store safe --profile shop`);
 }
@@ -92,7 +95,7 @@ async function underPatientWriter(t: TestContext, event: () => Promise<unknown>)
   let attempts = 0;
   await underWriter(event, async (service) => {
     const began = performance.now();
-    await eventually(() => {
+    await waitForSuccess('a write', () => {
       attempts++;
       return write(service);
     });
@@ -114,7 +117,9 @@ test('an upgrade whose first pod does not start can be rolled back, and loses no
   const [upgrade] = UPGRADE.split('\n');
   await underPatientWriter(t, async () => {
     await run(`${upgrade} --set settings.init=/missing.yaml`);
-    await eventually(() => run('kubectl logs lockholm-1 | grep /missing.yaml'));
+    await waitForSuccess('the log to name the missing file', () =>
+      run('kubectl logs lockholm-1 | grep /missing.yaml'),
+    );
     await assertImages(PUSHED_IMAGE, NEXT_IMAGE);
     await run(ROLL_BACK);
   });

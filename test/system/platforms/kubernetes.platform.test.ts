@@ -14,6 +14,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { read } from '../../architecture/source.ts';
 import { policyOf } from '../../support/any-service.ts';
+import { waitForSuccess } from '../../support/polling.ts';
 import {
   addressOf,
   assertEachPodReadsAll,
@@ -38,7 +39,7 @@ import {
   writeValues,
 } from './containers/chart.ts';
 import { PUSHED_IMAGE } from './containers/images.ts';
-import { attempt, eventually } from './containers/shell.ts';
+import { attempt } from './containers/shell.ts';
 
 async function assertRefused(flags: string, expected: RegExp): Promise<void> {
   const { code, stderr } = await attempt(
@@ -147,7 +148,9 @@ test('the notes of an installation without a bucket say why S3 is refused', asyn
 test('a deleted pod comes back, and no write through the Service fails or is lost', async () => {
   await underWriter(async () => {
     await run('kubectl delete pod lockholm-0');
-    await eventually(() => run('kubectl wait --for condition=Ready pod/lockholm-0'));
+    await waitForSuccess('the pod to be ready', () =>
+      run('kubectl wait --for condition=Ready pod/lockholm-0'),
+    );
   });
   await assertEachPodReadsAll();
 });
@@ -166,7 +169,7 @@ test('the pods use a renewed certificate without a restart', async () => {
   const { serialNumber } = new X509Certificate(inFolder('tls.crt'));
   await run(RENEW);
   for (const host of await Promise.all(PODS.map(addressOf)))
-    await eventually(async () => {
+    await waitForSuccess('the renewed certificate', async () => {
       const socket = connect({ ...tls, host, port: 4566 });
       await once(socket, 'secureConnect');
       const served = socket.getPeerX509Certificate();
@@ -194,5 +197,7 @@ test("each pod accepts a service account's token once the cluster's keys are in 
   const WebIdentityToken = await run('kubectl create token default --audience lockholm');
   const input = { RoleArn: Role?.Arn, RoleSessionName: 'pod', WebIdentityToken };
   for (const name of PODS)
-    await eventually(async () => new STS(await settingsFor(name)).assumeRoleWithWebIdentity(input));
+    await waitForSuccess('the role to be assumed', async () =>
+      new STS(await settingsFor(name)).assumeRoleWithWebIdentity(input),
+    );
 });

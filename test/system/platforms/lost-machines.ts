@@ -1,9 +1,9 @@
 /** The installations whose machines the platform tests destroy, and what their tenant stores. */
 import assert from 'node:assert/strict';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Disk } from '../../support/disks.ts';
 import type { Run } from '../../support/documents.ts';
 import type { Machine, Network } from '../../support/machines.ts';
+import { waitFor } from '../../support/polling.ts';
 import { Host } from './hosts.ts';
 
 const RECOVERY = '/media/safe/lockholm';
@@ -73,11 +73,12 @@ export abstract class Site {
     const since = Date.now();
     // An idle server writes a point only once a minute, but a new key is saved at once.
     await this.tenant.run('aws kms create-key');
-    for (; ; await delay(500)) {
-      const { Backup } = JSON.parse(await this.operator.run('lockholm status --json || true'));
-      if (Backup.IncompletePoints === 0 && Date.parse(Backup[time]) >= since) return;
-      assert.ok(Date.now() - since < 180_000, JSON.stringify(Backup));
-    }
+    const backup = async () => JSON.parse(await this.operator.run('lockholm status --json || true')).Backup;
+    const isSaved = async () => {
+      const seen = await backup();
+      return seen.IncompletePoints === 0 && Date.parse(seen[time]) >= since;
+    };
+    await waitFor(`a backup with a later ${time}`, isSaved, { pauseMs: 500, describe: backup });
   }
 
   /** Tries once to use the newest key in the HSMs. */

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { freeAddress } from '../../support/free-address.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { followPage } from '../docs/vault-and-seaweedfs.ts';
 
@@ -48,11 +48,16 @@ async function startVault(seal: string, isReady: IsReady): Promise<AsyncDisposab
     stream.on('data', (chunk) => {
       output += chunk;
     });
-  for (const deadline = Date.now() + 120_000; !(await isReady(output)); await sleep(100))
-    if (vault.exitCode !== null || Date.now() > deadline) {
-      vault.kill();
-      throw new Error(await closed.then(() => output));
-    }
+  const hasStarted = () => {
+    assert.equal(vault.exitCode, null);
+    return isReady(output);
+  };
+  try {
+    await waitFor('Vault to start', hasStarted, { pauseMs: 100 });
+  } catch (cause) {
+    vault.kill();
+    throw new Error(await closed.then(() => output), { cause });
+  }
   return {
     async [Symbol.asyncDispose]() {
       vault.kill();
@@ -95,6 +100,6 @@ test('a disabled key leaves Vault sealed at its next start, but does not stop a 
   await assert.rejects(readSecret(), /503 .*sealed/);
   await page.enableKey();
   // Vault retries every few seconds.
-  for (let tries = 0; tries < 1200 && !(await answers('sys/health')('')); tries += 1) await sleep(100);
+  await waitFor('Vault to unseal', () => answers('sys/health')(''));
   assert.equal(await readSecret(), 'precious');
 });

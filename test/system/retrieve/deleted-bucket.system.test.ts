@@ -14,6 +14,7 @@ import { eventsOf } from '../../operator/custodians/tenant.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, signedBy } from '../../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { waitFor } from '../../support/polling.ts';
 import {
   createKey,
   data,
@@ -353,10 +354,11 @@ test('the copy is private, has only the selected content, and is erased after a 
     stdio: 'ignore',
   });
   const exited = once(child, 'exit');
-  while (!copies().some((name) => existsSync(join(data, name, 'data')))) {
+  const hasCopy = () => {
     assert.equal(child.exitCode, null);
-    await delay(10);
-  }
+    return copies().some((name) => existsSync(join(data, name, 'data')));
+  };
+  await waitFor('the restored copy', hasCopy, { pauseMs: 10 });
   child.kill('SIGSTOP');
   const folder = join(data, copies()[0] ?? '');
   const [{ mode }, content] = [statSync(folder), readdirSync(join(folder, 'data/objects'))];
@@ -368,7 +370,7 @@ test('the copy is private, has only the selected content, and is erased after a 
       (name) => /^[0-9a-f]{2}$/.test(name) && readdirSync(join(folder, 'data/objects', name)).length > 0,
     ),
   );
-  while (copies().length > 0) await delay(50);
+  await waitFor('the removal of the copies', () => copies().length === 0);
 });
 
 test('with custodians, one object overwrites another only under their approval of just that', async () => {

@@ -9,7 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '../../../src/base/errors.ts';
+import { waitForSuccess } from '../../support/polling.ts';
 import { descendantsOf } from '../chaos/processes.ts';
 import { options } from './options.ts';
 
@@ -70,8 +70,6 @@ async function becomesIdle(ms: number): Promise<boolean> {
   return true;
 }
 
-const TIMEOUT_MS = 180_000;
-
 /**
  * Waits long enough for a snapshot and a pruning of the backup, which a skip would interrupt. It then gives
  * up, because on a busy machine some process always waits for a core.
@@ -88,16 +86,13 @@ export async function skip(ms: number): Promise<void> {
 
 /**
  * Repeats `attempt` until it does not throw, and returns its result. Between attempts it waits until all
- * processes are idle, and skips a second. It throws the last error after three real minutes.
+ * processes are idle, and skips a second. The timeout counts only real time.
  */
-export async function eventually<T>(what: string, attempt: () => Promise<T> | T): Promise<T> {
-  for (const began = realTime(); ; ) {
-    try {
-      return await attempt();
-    } catch (cause) {
-      if (realTime() - began > TIMEOUT_MS) throw new Error(`${what}: ${messageOf(cause)}`, { cause });
-    }
-    await sleep(50);
-    if (await becomesIdle(3000)) advance(1);
-  }
+export function eventually<T>(what: string, attempt: () => Promise<T> | T): Promise<T> {
+  let attempts = 0;
+  const skipAndAttempt = async () => {
+    if (attempts++ > 0 && (await becomesIdle(3000))) advance(1);
+    return attempt();
+  };
+  return waitForSuccess(what, skipAndAttempt, { pauseMs: 50, now: realTime });
 }

@@ -6,8 +6,8 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
+import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 
@@ -35,7 +35,7 @@ test('the cluster keeps its data between runs, and the drill loses nothing', asy
   const start = async () => {
     const running = cluster(t, '--data', data, '--listen', '127.0.0.1:0');
     const hasEnded = running.code.then(() => assert.fail(running.output));
-    const ready = until(
+    const ready = waitFor(
       'it serves',
       () => /serve (\S+) [\s\S]*CREDENTIALS_FILE=(\S+)/.exec(running.output) ?? false,
     );

@@ -7,11 +7,12 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { initRepository } from '../../../src/backup/repository/folder.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
-import { Checker, findLeader, until } from '../../../tools/cluster/checker.ts';
+import { Checker, findLeader } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { createRootKey, SHORT_WAIT, STORE_SIZE } from '../../support/nodes.ts';
+import { waitFor } from '../../support/polling.ts';
 import { startPostgres, type TestPostgres, unprivileged } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
@@ -135,7 +136,7 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
       await standby.promote();
     },
     async leader(among: readonly SiteNode[] = nodes): Promise<SiteNode> {
-      const found = await until('a node leads', () => findLeader(among.map((node) => node.data)));
+      const found = await waitFor('a node leads', () => findLeader(among.map((node) => node.data)));
       return among.find((node) => node.data === found) as SiteNode;
     },
   };

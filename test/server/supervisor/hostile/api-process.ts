@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { createIdentity, recipientOf } from '../../../../src/base/crypto/age.ts';
 import { messageOf } from '../../../../src/base/errors.ts';
 import { loadFfi } from '../../../../src/base/ffi.ts';
-import { retry } from '../../../../src/base/scheduling/retry.ts';
 import { exitWithParent } from '../../../../src/base/wire/parent.ts';
 import { HsmConnection } from '../../../../src/keys/hsm/client/connection.ts';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import type { SealChange, SealRequest } from '../../../../src/keys/seal/state.ts';
 import { listenToSupervisor } from '../../../../src/server/api-process/supervisor-channel.ts';
 import { makeCustomerCa } from '../../../support/customer-ca.ts';
+import { waitForSuccess } from '../../../support/polling.ts';
 import { copyKeys, createTenantsCluster, TENANTS_HSM } from './hsm-keys.ts';
 
 exitWithParent();
@@ -30,7 +30,6 @@ const supervisor = listenToSupervisor({
 });
 const { data, seal, home } = (await supervisor.settings) as Record<'data' | 'seal' | 'home', string>;
 const read = (path: string): string => readFileSync(path, 'utf8');
-const untilItWorks = <T>(work: () => Promise<T>) => retry(work, { isTransient: () => true, pauseMs: 10 });
 
 async function connectToHost(): Promise<HostClient> {
   const host = new HostClient({ requestPair: () => undefined });
@@ -70,7 +69,7 @@ async function useDevice(settings: object): Promise<void> {
     ...{ members: [hsmId], peers: [], removed: [], clientNetworks: [] },
     device: { name: 'safe', account: '000000000000', digest: JSON.stringify(settings) },
   });
-  const { csr } = await untilItWorks(() => host.call('describe', { hsmId }));
+  const { csr } = await waitForSuccess('the HSM to answer', () => host.call('describe', { hsmId }));
   const ca = makeCustomerCa();
   await host.call('initialize', { hsmId, certificate: ca.sign(csr), trustAnchor: ca.certificate });
   const hsm = await HsmConnection.connect({
@@ -89,7 +88,7 @@ function findFastEngine(): number {
 }
 
 async function connectWhenListening(path: string): Promise<Socket> {
-  return untilItWorks(async () => {
+  return waitForSuccess(`${path} to accept a connection`, async () => {
     const socket = createConnection(path);
     await once(socket, 'connect');
     return socket;

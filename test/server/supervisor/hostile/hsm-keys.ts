@@ -10,7 +10,6 @@ import { cpSync, openSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { TLSSocket } from 'node:tls';
-import { retry } from '../../../../src/base/scheduling/retry.ts';
 import { routesOf } from '../../../../src/base/wire/link.ts';
 import { HSM_HOST } from '../../../../src/keys/hosts/preshared-key.ts';
 import { PskListener } from '../../../../src/keys/hosts/psk-listener.ts';
@@ -28,6 +27,7 @@ import { openWithUnlockKey, publicUnlockKey, unlockKeyOf } from '../../../../src
 import type { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import type { HsmStatus, RunRequest } from '../../../../src/keys/hsm-host/messages.ts';
 import { makeCustomerCa } from '../../../support/customer-ca.ts';
+import { waitForSuccess } from '../../../support/polling.ts';
 
 export const TENANTS_HSM = 'hsm-tenantsownhsm';
 const [COPY, LURED, PLANTED] = ['hsm-restoredcopy', 'hsm-luredaway234', 'hsm-planted23456'];
@@ -54,7 +54,7 @@ function reach(host: HostClient, hsmId: string, state: HsmState, member?: string
     assert.ok(hsmStates[status.state] === state && (member === undefined || status.members.includes(member)));
     return status;
   };
-  return retry(look, { isTransient: () => true, pauseMs: 20 });
+  return waitForSuccess(`${hsmId} to be ${state}`, look, { pauseMs: 20 });
 }
 
 /** Plays the tenant, who encrypts a text under a key that is not extractable. No password is kept. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { expectPut, expectRefusal, type S3Call } from '../../../s3/s3-raw.ts';
-import { eventually } from './disk.ts';
+import { waitForReaction } from './disk.ts';
 
 const MIB = 1024 * 1024;
 const FULL = [507, 'InsufficientStorage'] as const;
@@ -44,10 +44,10 @@ export async function checkReserve(s3: S3Call, data: string): Promise<void> {
     await expectRefusal(s3, FULL, 'PUT', path, { headers: { 'x-amz-copy-source': '/reserve/source' } });
   }
   await deleteAll();
-  assert.ok(await eventually(() => put(60_000)), 'deleted files are freed');
+  await waitForReaction('the space of deleted files to be freed', () => put(60_000));
   await fillWith(60_000);
   const { DiskProblem } = await callOperator(data, 'GetStatus', {});
   assert.equal(DiskProblem, 'the disk has no space left for S3 uploads');
   await deleteAll();
-  assert.ok(await eventually(() => put(MIB)), 'the open pack is freed');
+  await waitForReaction('the space of the open pack to be freed', () => put(MIB));
 }

@@ -1,8 +1,6 @@
 /** Fills a small file system, and shows how a server on it behaves. */
 import { closeSync, openSync, writeSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-
-const TIMEOUT_MS = 20_000;
+import { waitFor } from '../../../support/polling.ts';
 
 /** Until not a byte more fits. */
 export function fill(ballast: string): void {
@@ -17,12 +15,12 @@ export function fill(ballast: string): void {
   closeSync(file);
 }
 
-/** False when it is not within some seconds. */
-export async function eventually(is: () => Promise<boolean>): Promise<boolean> {
-  for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline; await sleep(50))
-    if (await is()) return true;
-  return false;
-}
+/** Waits for a reaction to a change of the free space, which must not take until some periodic job runs. */
+export const waitForReaction = (what: string, poll: () => Promise<boolean>): Promise<boolean> =>
+  waitFor(what, poll, { timeoutMs: 20_000, pauseMs: 50 });
 
 export const healthy = (endpoint: string): Promise<boolean> =>
-  eventually(async () => (await fetch(`${endpoint}/healthz`)).status === 200);
+  waitForReaction(
+    'the server to be healthy',
+    async () => (await fetch(`${endpoint}/healthz`)).status === 200,
+  );

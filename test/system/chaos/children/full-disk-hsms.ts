@@ -12,7 +12,7 @@ import { lockholm } from '../../../support/command-line.ts';
 import { startHsmMachine, withHsmsAt } from '../../../support/hsm-machine.ts';
 import { startServer } from '../../../support/server.ts';
 import { readCredentials } from '../../clients/environment.ts';
-import { eventually, fill } from './disk.ts';
+import { fill, waitForReaction } from './disk.ts';
 
 const disk = process.argv[2] ?? '';
 const ballast = join(disk, 'ballast');
@@ -55,7 +55,10 @@ const say = async (member: string, ...args: readonly string[]) => {
   const { stdout, stderr } = await lockholm(['hsm', ...args, '--hsm', address, '--trust-anchor', anchor]);
   return (stdout + stderr).trim();
 };
-const all = (message: RegExp) => eventually(async () => (await shown()).every((each) => message.test(each)));
+const all = (message: RegExp) =>
+  waitForReaction(`every HSM to show ${message}`, async () =>
+    (await shown()).every((each) => message.test(each)),
+  );
 const unlock = async () => {
   const given = ['unlock', '--unlock-code-file', code];
   return [await say(hsm, ...given), await say(second, ...given)];
@@ -89,8 +92,8 @@ try {
     goesOn: await all(/Locked/),
     unlock: await unlock(),
     active: await all(/^ACTIVE $/),
-    decrypts: await eventually(decrypts),
-    makesKeys: await eventually(async () => (await makeKey()) === 'made'),
+    decrypts: await waitForReaction('a decryption', decrypts),
+    makesKeys: await waitForReaction('a new key', async () => (await makeKey()) === 'made'),
   };
   console.log(JSON.stringify({ full, logged, startedFull, room }));
 } finally {

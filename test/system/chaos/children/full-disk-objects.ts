@@ -7,7 +7,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { s3Caller } from '../../../s3/s3-raw.ts';
 import { startServer } from '../../../support/server.ts';
-import { eventually, fill, healthy } from './disk.ts';
+import { fill, healthy, waitForReaction } from './disk.ts';
 import { checkReserve } from './disk-reserve.ts';
 
 const disk = process.argv[2] ?? '';
@@ -68,7 +68,7 @@ try {
       /^..\/.{32}$/.test(String(name)),
     );
   const expected = listed.filter((name) => Number(name.split('-')[1]) > 100_000).length;
-  await eventually(async () => own().length === expected);
+  await waitForReaction('the removal of files without an object', async () => own().length === expected);
   const filesOfNobody = own().length - expected;
   await checkReserve(again, data);
   console.log(

@@ -8,7 +8,7 @@ import { KMS, KMSServiceException, LimitExceededException } from '@aws-sdk/clien
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { startServer } from '../../../support/server.ts';
 import { readCredentials } from '../../clients/environment.ts';
-import { eventually, fill, healthy } from './disk.ts';
+import { fill, healthy, waitForReaction } from './disk.ts';
 
 const disk = process.argv[2] ?? '';
 const data = join(disk, 'data');
@@ -74,7 +74,10 @@ try {
   const grown = acknowledged.length - before;
   const toldWhileFull = await refusalOfStatus();
   truncateSync(ballast, statSync(ballast).size - LITTLE);
-  const onlyUsesKey = await eventually(async () => !(await attempt(299)) && overQuota.has(299));
+  const onlyUsesKey = await waitForReaction(
+    'a call that is served although the quota is exceeded',
+    async () => !(await attempt(299)) && overQuota.has(299),
+  );
   const withLittleRoom = await health(endpoint);
   const { DiskProblem: diskProblem } = await callOperator(data, 'GetStatus', {});
   rmSync(ballast);

@@ -14,8 +14,9 @@ import { type S3Options, type S3Reply, s3Caller } from '../../../s3/s3-raw.ts';
 import { samplesFor } from '../../../service-registry/samples.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../../support/any-service.ts';
 import { startHypervisor } from '../../../support/attestation.ts';
-import { SUBNETS, waitFor } from '../../../support/cloudhsm.ts';
+import { SUBNETS } from '../../../support/cloudhsm.ts';
 import { NbdClient, WRITE_ZEROES } from '../../../support/nbd-client.ts';
+import { waitFor } from '../../../support/polling.ts';
 import { startProcess } from '../../../support/server.ts';
 
 const MIB = 1024 * 1024;

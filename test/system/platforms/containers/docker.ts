@@ -2,8 +2,9 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { waitForSuccess } from '../../../support/polling.ts';
 import { findProgram, putFirstOnPath } from '../../../support/programs.ts';
-import { eventually, shell, startDaemon } from './shell.ts';
+import { shell, startDaemon } from './shell.ts';
 
 export async function startDocker(): Promise<void> {
   putFirstOnPath('containerd');
@@ -12,5 +13,5 @@ export async function startDocker(): Promise<void> {
   mkdirSync(plugins, { recursive: true });
   symlinkSync(findProgram('docker-compose') ?? '', join(plugins, 'docker-compose'));
   startDaemon('dockerd', ['--data-root=/run/docker-data', '--exec-opt=native.cgroupdriver=cgroupfs']);
-  await eventually(() => shell('docker version'));
+  await waitForSuccess('Docker to start', () => shell('docker version'));
 }

@@ -15,8 +15,9 @@ import { KMSClient } from '@aws-sdk/client-kms';
 import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { root } from '../../../architecture/source.ts';
 import { shellBlocks } from '../../../support/documents.ts';
+import { waitForSuccess } from '../../../support/polling.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './clients.ts';
-import { eventually, shell } from './shell.ts';
+import { shell } from './shell.ts';
 
 export const ENDPOINT = 'http://127.0.0.1:4566';
 export const examples = join(root, 'examples', 'ci');
@@ -37,7 +38,7 @@ export async function testGuide(t: TestContext, engine: 'docker' | 'podman'): Pr
 
   await t.test('a server for tests has the resources of its init file', async () => {
     const running = docker(FOR_TESTS, examples);
-    await Promise.race([running, eventually(assertServesInitFile)]);
+    await Promise.race([running, waitForSuccess('the resources of the init file', assertServesInitFile)]);
     await docker('docker stop $(docker ps --quiet)');
     assert.match(await running, /serves http/);
   });
@@ -74,9 +75,11 @@ export async function useOtherProcesses(settings: ReturnType<typeof clientSettin
   const { Cluster } = await cloudHsm.send(
     new CreateClusterCommand({ HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0000000a'] }),
   );
-  await eventually(async () => assert.equal((await stateOf())?.State, 'UNINITIALIZED'));
+  await waitForSuccess('the cluster to be uninitialized', async () =>
+    assert.equal((await stateOf())?.State, 'UNINITIALIZED'),
+  );
   await cloudHsm.send(new CreateHsmCommand({ ClusterId: Cluster?.ClusterId, AvailabilityZone }));
-  await eventually(async () => {
+  await waitForSuccess('the HSM and the volume to return', async () => {
     assert.equal((await stateOf())?.Hsms?.[0]?.State, 'ACTIVE');
     assert.equal((await ec2.send(new DescribeVolumesCommand())).Volumes?.[0]?.State, 'available');
   });

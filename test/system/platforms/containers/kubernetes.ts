@@ -1,9 +1,10 @@
 /** Runs a Kubernetes cluster of one machine in the namespaces of a test, from the programs of its release. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { waitForSuccess } from '../../../support/polling.ts';
 import { findProgram, putFirstOnPath } from '../../../support/programs.ts';
 import { BRIDGE, MACHINE_ADDRESS } from './namespaces.ts';
-import { eventually, shell, startDaemon } from './shell.ts';
+import { shell, startDaemon } from './shell.ts';
 
 const FOLDER = '/run/kubernetes';
 const SERVICES = '10.67.0.0/24';
@@ -19,7 +20,7 @@ export async function startKubernetes(archives: readonly string[]): Promise<void
   await Promise.all([startControlPlane(), startContainerd(archives)]);
   await startKubelet();
   startNetwork();
-  await eventually(() =>
+  await waitForSuccess('the node and its service account', () =>
     shell('kubectl wait --for condition=Ready node/machine; kubectl get serviceaccount default'),
   );
 }
@@ -57,7 +58,9 @@ export async function startApiServer(): Promise<void> {
     `--service-account-signing-key-file=${key}`,
     '--kubelet-preferred-address-types=InternalIP',
   ]);
-  await eventually(() => shell('kubectl get --raw /readyz; kubectl get namespace default'));
+  await waitForSuccess('the API server of Kubernetes', () =>
+    shell('kubectl get --raw /readyz; kubectl get namespace default'),
+  );
 }
 
 async function startControlPlane(): Promise<void> {
@@ -84,7 +87,7 @@ disable_apparmor = true
 cni = {bin_dir = "/usr/lib/cni", conf_dir = "${FOLDER}"}
 `;
   startDaemon('containerd', [`--config=${write('containerd.toml', settings)}`]);
-  await eventually(() => shell('ctr version'));
+  await waitForSuccess('containerd to start', () => shell('ctr version'));
   for (const archive of archives) await shell(`ctr --namespace k8s.io images import '${archive}'`);
 }
 

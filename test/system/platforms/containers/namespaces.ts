@@ -8,8 +8,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { retry } from '../../../../src/base/scheduling/retry.ts';
 import { root } from '../../../architecture/source.ts';
+import { waitForSuccess } from '../../../support/polling.ts';
 
 /** The address of the namespaces' only machine, which containers and pods can reach too. */
 export const MACHINE_ADDRESS = '10.66.0.1';
@@ -82,12 +82,8 @@ export async function runInNamespaces(
   process.on('SIGINT', kill).on('SIGTERM', kill);
   const [code] = await once(child, 'exit');
   process.off('SIGINT', kill).off('SIGTERM', kill);
-  const deadline = performance.now() + 30_000;
   for (const group of groups)
-    await retry(async () => removeCgroup(group), {
-      isTransient: () => performance.now() < deadline,
-      pauseMs: 100,
-    });
+    await waitForSuccess('the removal of a cgroup', () => removeCgroup(group), { timeoutMs: 30_000 });
   return code ?? 1;
 }
 

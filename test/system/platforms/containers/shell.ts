@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { retry } from '../../../../src/base/scheduling/retry.ts';
 import { type Run, runShell } from '../../../support/documents.ts';
 
 /** Runs a script in this process's environment. A test runner that it starts must not report to ours. */
@@ -17,12 +16,6 @@ export async function shell(script: string, cwd = '/'): Promise<string> {
   const { code, stdout, stderr } = await attempt(script, cwd);
   assert.equal(code, 0, `${script}\n${stdout}${stderr}`);
   return stdout.trim();
-}
-
-/** Repeats `check` until it resolves, for at most four minutes. */
-export function eventually<T>(check: () => Promise<T>): Promise<T> {
-  const deadline = performance.now() + 240_000;
-  return retry(check, { isTransient: () => performance.now() < deadline, pauseMs: 500 });
 }
 
 /**

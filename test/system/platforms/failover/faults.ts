@@ -10,8 +10,8 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
-import { until } from '../../../../tools/cluster/checker.ts';
 import { type Ledger, untilRecovered } from '../../../recovery/site.ts';
+import { waitFor } from '../../../support/polling.ts';
 import { sql } from '../../../support/postgres.ts';
 import { processesOf, stateOf } from '../../../support/processes.ts';
 import type { SiteServer } from '../../../tools/cluster/site.ts';
@@ -41,12 +41,12 @@ async function untilBack({ haproxy, nodes }: Site, node: SiteServer, work: () =>
   const from = haproxy.logged().length;
   await work();
   const line = `answering/node${nodes.indexOf(node) + 1} is UP`;
-  await until('HAProxy marks the node up', () => haproxy.logged().includes(line, from));
+  await waitFor('HAProxy marks the node up', () => haproxy.logged().includes(line, from));
 }
 
 async function rejoin(member: Member): Promise<void> {
   member.start();
-  await until('the member is the synchronous standby', () => member.is('sync'));
+  await waitFor('the member is the synchronous standby', () => member.is('sync'));
 }
 
 /**
@@ -62,7 +62,7 @@ async function untilReplaced(
   const began = performance.now();
   const logs = () => nodes.map(({ server }, i) => server.logged().slice(from[i]));
   try {
-    await until('another node leads', () =>
+    await waitFor('another node leads', () =>
       logs().some((log, i) => nodes[i] !== node && log.includes('this node leads')),
     );
     return `takeover ${((performance.now() - began) / 1000).toFixed(1)} s`;
@@ -105,7 +105,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     async cause({ find }) {
       const [primary, standby] = [await find('primary'), await find('sync')];
       await primary.call('POST', 'switchover', { leader: primary.name, candidate: standby.name });
-      await until('the roles are swapped', async () => (await standby.is('primary')) && primary.is('sync'));
+      await waitFor('the roles are swapped', async () => (await standby.is('primary')) && primary.is('sync'));
     },
   },
   'The primary is killed': {
@@ -178,10 +178,10 @@ export const faults: Readonly<Record<string, Fault>> = {
   'The backup’s bucket takes 2 s for each request': {
     async cause(site) {
       site.backupProxy.choose = () => 'slow';
-      await until('the slow backup is reported', () => isReported(site, 'BackupSlow')).finally(() => {
+      await waitFor('the slow backup is reported', () => isReported(site, 'BackupSlow')).finally(() => {
         site.backupProxy.choose = () => undefined;
       });
-      await until('the backup has caught up', async () => !(await isReported(site, 'BackupSlow')));
+      await waitFor('the backup has caught up', async () => !(await isReported(site, 'BackupSlow')));
     },
   },
   'Commits stall for two minutes': {
@@ -205,7 +205,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     async cause({ find, nodes }, ledger) {
       const [primary, standby] = [await find('primary'), await find('sync')];
       await primary.call('PATCH', 'config', { synchronous_mode: false, maximum_lag_on_failover: 2 ** 30 });
-      await until('the standby is asynchronous', () => standby.is('async'));
+      await waitFor('the standby is asynchronous', () => standby.is('async'));
       await ledger.grows(2);
       primary.signalPostgres('SIGSTOP', 'walsender');
       await delay(2000);

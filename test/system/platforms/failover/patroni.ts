@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { until } from '../../../../tools/cluster/checker.ts';
 import { reservePorts } from '../../../support/free-address.ts';
+import { waitFor } from '../../../support/polling.ts';
 import { POSTGRES_PASSWORD, sql, unprivileged } from '../../../support/postgres.ts';
 import { postgresFolder } from '../../../support/programs.ts';
 
@@ -137,7 +137,7 @@ export async function startPatroni(started: AsyncDisposableStack, folder: string
   );
   for (const member of members) started.adopt(member, (open) => open.kill()).start();
   const find = (role: string) =>
-    until(`a member is ${role}`, async () => {
+    waitFor(`a member is ${role}`, async () => {
       for (const member of members) if (await member.is(role)) return member;
       return undefined;
     });

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setDefaultCACertificates } from 'node:tls';
 import { createSealFile } from '../../../../src/keys/seal/file/file.ts';
-import { findLeader, until } from '../../../../tools/cluster/checker.ts';
+import { findLeader } from '../../../../tools/cluster/checker.ts';
 import { Client } from '../../../../tools/cluster/client.ts';
 import { bucketFlags, startLockholmStore } from '../../../support/buckets.ts';
 import { lockholm } from '../../../support/command-line.ts';
@@ -17,6 +17,7 @@ import { startFaultyProxy } from '../../../support/faulty-proxy.ts';
 import { reservePorts } from '../../../support/free-address.ts';
 import { startHaproxy } from '../../../support/haproxy.ts';
 import { createRootKey, STORE_SIZE } from '../../../support/nodes.ts';
+import { waitFor, waitForSuccess } from '../../../support/polling.ts';
 import { SiteServer } from '../../../tools/cluster/site.ts';
 import { startPatroni } from './patroni.ts';
 
@@ -66,7 +67,7 @@ export async function startSite(started: AsyncDisposableStack) {
   const credentials = await createRootKey(data);
   const clientAt = (at: number) => new Client(`https://127.0.0.1:${at}`, credentials, ATTEMPTS);
   const client = clientAt(port);
-  await until('HAProxy serves', () => client.kms.listKeys({}).catch(() => false));
+  await waitForSuccess('HAProxy serves', () => client.kms.listKeys({}));
   return {
     ...patroni,
     url: url.replace('127.0.0.1', 'localhost'),
@@ -78,7 +79,7 @@ export async function startSite(started: AsyncDisposableStack) {
     /** One for each node. */
     nodeClients: nodes.map((node) => clientAt(node.port)),
     async leader(): Promise<SiteServer> {
-      const found = await until('a node leads', () => findLeader(nodes.map((node) => node.data)));
+      const found = await waitFor('a node leads', () => findLeader(nodes.map((node) => node.data)));
       return nodes.find((node) => node.data === found) ?? assert.fail();
     },
   };
