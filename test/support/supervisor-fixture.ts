@@ -21,7 +21,9 @@ const supervisor = startSupervisor({
   ),
   drainMs: Number(drainMs),
   backoff: { firstMs: 20, capMs: 100, stableMs: 60_000 },
-  liveness: { everyMs: 500, silentTurns: 2, busyTurns: 1_000 },
+  // A child counts as hung if it uses less than 50 ms of CPU time in an interval. With a shorter interval, a
+  // busy machine has each child killed while it starts.
+  liveness: { everyMs: 2_000, silentTurns: 2, busyTurns: 1_000 },
   log: () => undefined,
 });
 const children = ['api-process', 'fast', 'slow'] as const;

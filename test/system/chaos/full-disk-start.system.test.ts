@@ -23,7 +23,9 @@ function startOn(limits: string): { said: string; left: readonly string[] } | un
   const disk = mkdtempSync(join(tmpdir(), 'lockholm-chaos-'));
   try {
     const args = ['-rm', 'sh', '-c', mounted, process.execPath, `${limits},mode=700`, disk, lockholmMain];
-    const { stdout, stderr, error } = spawnSync('unshare', args, { encoding: 'utf8', timeout: 90_000 });
+    const { stdout, stderr, error } = spawnSync('unshare', args, { encoding: 'utf8', timeout: 600_000 });
+    // Only a missing `unshare` is a reason to skip the test. A timeout fails it.
+    if (error && !('code' in error && error.code === 'ENOENT')) throw error;
     if (error || (stdout === '' && /unshare|mount/i.test(stderr))) return undefined;
     return { said: stderr, left: stdout.trim().split('\n') };
   } finally {
