@@ -116,6 +116,25 @@ test('the secrets of another cluster are not used for a cluster that the server 
   assertRefused(outcome, /does not have the secrets of/, 2);
 });
 
+test('the secrets of another cluster are used once the user has paired them with the cluster’s ID', async (t) => {
+  const { run, answers, writeSecrets } = setUp(t, { Hsms: [survivor, { ...survivor, HsmId: 'hsm-b' }] });
+  const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
+  answers.DescribeCustomKeyStores = { CustomKeyStores: [{ ...store, ConnectionState: 'CONNECTED' }] };
+  const unlock = (name: string) => run('key-store', 'unlock', name, '--secrets', `secrets/${SECRETS_FILE}`);
+  writeSecrets({ clusterId: 'cluster-33333333333' });
+  assertRefused(
+    await unlock('vault'),
+    /from a backup of cluster-33333333333, run the command with cluster-/,
+    2,
+  );
+  for (const name of [ClusterId, 'vault']) {
+    const { code, stderr } = await unlock(name);
+    assert.equal(code, 0, stderr);
+  }
+  writeSecrets({ clusterId: 'cluster-44444444444' });
+  assertRefused(await unlock('vault'), /does not have the secrets of/, 2);
+});
+
 test('the folder of secrets of a development version is refused', async (t) => {
   const { restore, replaceMachine, write, removeSecret } = setUp(t, {}, [machine]);
   removeSecret(SECRETS_FILE);
@@ -178,6 +197,15 @@ test('the custody report is told only of secrets that are on the machine of the 
   assert.equal(await isRecorded('elsewhere'), false);
   writeSecrets({ unlockCode: undefined, password: undefined });
   assert.equal(await isRecorded('hsms'), false);
+});
+
+test('--secrets-on elsewhere says that it leaves the tag unchanged', async (t) => {
+  const TagList = [{ Key: 'lockholm:secrets-on', Value: 'server' }];
+  const { stdout, stderr } = await setUp(t, { Hsms: [survivor], TagList }).restore(
+    '--secrets-on',
+    'elsewhere',
+  );
+  assert.match(stdout, /lockholm:secrets-on is still server.*tag-resource .*Value=elsewhere/s, stderr);
 });
 
 test('a restore tolerates a zone without a machine, but no other failure to create an HSM', async (t) => {

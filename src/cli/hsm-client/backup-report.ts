@@ -38,6 +38,8 @@ export function keysText({ keys, missingKeys: missing }: KeyComparison, device?:
     device === undefined
       ? ''
       : `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools. The HSMs also need a record of each key. `;
+  if (keys.length === 0)
+    return `${where}No KMS keys were compared with that backup, because no key store uses keys in this cluster.`;
   if (missing === undefined)
     return `${where}That backup has no list of its keys, so the KMS keys of the store (${keys.length}) are NOT CHECKED.`;
   if (missing.length === 0)

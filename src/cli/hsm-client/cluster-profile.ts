@@ -27,6 +27,8 @@ export interface ClusterProfile {
    */
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
+  /** For a cluster that was created from a backup, the cluster whose secrets file the user gave for it. */
+  readonly sourceClusterId?: string | undefined;
   /** The address of the HSM that holds the user's latest request for approval. It is tried first. */
   readonly preferredHsm?: string;
   /** Set just before the cluster is activated, and cleared once its unlock code is stored. */

@@ -1,7 +1,7 @@
 /** The last copy of a key is kept until its owner restores the key or gives it up, and no longer. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { cp } from 'node:fs/promises';
+import { cp, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
@@ -11,12 +11,14 @@ import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { describeCluster } from '../../../src/cli/hsm-client/cluster.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
+import { blockWith } from '../../support/documents.ts';
 import { printedCommand, printedCommands } from '../../support/printed-commands.ts';
 import { requirePrograms } from '../../support/programs.ts';
+import { aws } from '../../system/clients/environment.ts';
 import { losses, recover, takeSnapshot } from './losses.ts';
 import { type Place, Site } from './site.ts';
 
-await requirePrograms('bash');
+await requirePrograms('python-clients', 'bash');
 
 async function start(t: TestContext, place: Place, hasBackup: boolean): Promise<Site> {
   const site = await Site.start(place, hasBackup);
@@ -200,6 +202,51 @@ for (const isReverted of [false, true])
     if (isReverted) await recover(site);
     assert.ok(await site.decrypts(key));
   });
+
+test('a store whose cluster was deleted is recovered as the guide says, and keeps its secrets file', async (t) => {
+  const site = await start(t, 'the server', false);
+  const { api, clusterId: deleted } = site;
+  const key = await site.createKey();
+  const backupId = await site.backUp();
+  await rename(site.path('home', 'lockholm-secrets', `${deleted}.txt`), site.path('copy.txt'));
+  await losses['the HSMs are deleted'](site);
+  await waitFor('the deletion of the HSMs', async () => (await site.hsms()).length === 0);
+  await api.call(cloudhsm, 'DeleteCluster', { ClusterId: deleted });
+  await waitFor('the deletion', async () => (await describeCluster(api, deleted)).State === 'DELETED');
+  const listed = await site.succeed('lockholm key-store list');
+
+  const followGuide = (words: string, values: Readonly<Record<string, string>>) =>
+    site.succeed(
+      blockWith('docs/operations/troubleshooting.md', words)
+        .replace(/\b[A-Z_]{4,}\b/g, (name) => values[name] ?? assert.fail(name))
+        .replace(/^aws /gm, `'${aws}' `),
+    );
+  const created = await followGuide('create-cluster', { OLD_CLUSTER_ID: deleted, BACKUP_ID: backupId });
+  assert.match(created, new RegExp(`^${backupId}\\t`, 'm'));
+  site.clusterId = /"ClusterId": "(.+)"/.exec(created)?.[1] ?? assert.fail(created);
+  await waitFor('the cluster', async () => (await describeCluster(api, site.clusterId)).State === 'ACTIVE');
+  const output = await followGuide('update-custom-key-store', {
+    NEW_CLUSTER_ID: site.clusterId,
+    STORE_ID: (await site.store()).CustomKeyStoreId ?? '',
+    FILE: 'copy.txt',
+  });
+  assert.ok(await site.decrypts(key));
+  assert.equal((await site.hsms()).length, 2);
+  assert.match(output, /will be restored from .* No KMS keys were compared/);
+  assert.match(listed, /its cluster is deleted/);
+
+  await site.backUp();
+  assert.match(
+    await site.succeed('lockholm key-store drill vault --secrets copy.txt'),
+    /every KMS key.*\(1\)/,
+  );
+  await site.stopMachine();
+  await site.startMachine();
+  await site.succeed('lockholm key-store unlock vault --secrets copy.txt');
+  assert.ok(await site.decrypts(key));
+  // The file's path was given as a relative one, and is remembered in any folder.
+  await site.succeed('cd private && lockholm key-store drill vault');
+});
 
 test('reverted HSMs do not overwrite the backup folder of their machine', async (t) => {
   const site = await start(t, 'a tenant’s host', false);

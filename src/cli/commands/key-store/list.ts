@@ -14,6 +14,9 @@ import { expiryText, expiryWarning } from '../../hsm-client/certificate-expiry.t
 import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
 import { listStores } from './store.ts';
 
+const DELETED_CLUSTER =
+  'its cluster is deleted: docs/operations/troubleshooting.md#the-key-stores-cluster-was-deleted';
+
 export function registerList(keyStore: Command): void {
   const command = keyStore
     .command('list')
@@ -27,7 +30,9 @@ export function registerList(keyStore: Command): void {
     printTable(
       ['NAME', 'ID', 'CLUSTER OR PROXY', 'STATE', 'CERTIFICATE EXPIRES', 'PROBLEM'],
       stores.map((store) => {
-        const cluster = clusters.find(({ ClusterId }) => ClusterId === store.CloudHsmClusterId);
+        const cluster = clusters?.find(({ ClusterId }) => ClusterId === store.CloudHsmClusterId);
+        const isDeleted =
+          store.CloudHsmClusterId !== undefined && clusters !== undefined && cluster === undefined;
         const expires = expiryOfStore(store, cluster);
         return [
           store.CustomKeyStoreName,
@@ -38,6 +43,7 @@ export function registerList(keyStore: Command): void {
           [
             store.ConnectionErrorCode,
             store.XksProxyFailure,
+            isDeleted && DELETED_CLUSTER,
             store.MissingKeys && `keys missing from the HSMs: ${store.MissingKeys.length}`,
             ...(cluster
               ? problemsOf(
@@ -56,10 +62,13 @@ export function registerList(keyStore: Command): void {
 }
 
 /**
- * Returns the account's HSM clusters. They show locked HSMs and expired certificates, which KMS does not
- * report.
+ * Returns the account's HSM clusters, except deleted ones, or undefined if the caller may not list them. They
+ * show locked HSMs and expired certificates, which KMS does not report.
  */
-async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<readonly cloudhsm.Cluster[]> {
+async function clustersOf(
+  api: ApiClient,
+  stores: readonly Store[],
+): Promise<readonly cloudhsm.Cluster[] | undefined> {
   if (stores.every(({ CloudHsmClusterId }) => CloudHsmClusterId === undefined)) return [];
   const clusters = await allPages(async (NextToken) => {
     const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
@@ -67,7 +76,7 @@ async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<rea
   }).catch(ignoreError('AccessDeniedException'));
   if (clusters === undefined)
     printNotice('Without cloudhsm:DescribeClusters, locked HSMs and expiring certificates are not shown.');
-  return clusters ?? [];
+  return clusters;
 }
 
 function expiryOfStore({ TrustAnchorCertificate: trustAnchor }: Store, cluster?: cloudhsm.Cluster) {

@@ -5,6 +5,7 @@
  */
 
 import { rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { SECRETS_TAG, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
@@ -74,7 +75,7 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
       await restoreFirstHsm(plan, backup, options.zones);
       await writeState(progressFile, { ...progress, isRestored: true });
     }
-    const isLocal = await recordSecrets(plan, options);
+    const secretsAdvice = await recordSecrets(plan, options);
     const reconnect = async (): Promise<void> => {
       if (name !== undefined && progress.reconnects)
         await reconnectStore(api, await requireStore(api, name), asAdmin);
@@ -86,7 +87,7 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
       await outcomeText(api, clusterId, name),
       ...(await describeRemainingFaults(api, clusterId)),
     ];
-    return [...lines, ...(isLocal ? [secretsText(api, clusterId)] : [])].join('\n');
+    return [...lines, ...secretsAdvice].join('\n');
   });
 
 /**
@@ -188,8 +189,9 @@ export async function saveProfile(
     server: api.endpoint.origin,
     host,
     hsms: Hsms.map(({ EniIp = '' }) => addressText({ ...parseAddress(EniIp), ...named })),
-    passwordFile: secrets.passwordFile ?? saved?.passwordFile,
-    unlockCodeFile: secrets.unlockCodeFile ?? saved?.unlockCodeFile,
+    passwordFile: secrets.passwordFile ? resolve(secrets.passwordFile) : saved?.passwordFile,
+    unlockCodeFile: secrets.unlockCodeFile ? resolve(secrets.unlockCodeFile) : saved?.unlockCodeFile,
+    sourceClusterId: secrets.sourceClusterId ?? saved?.sourceClusterId,
   });
 }
 
@@ -224,25 +226,33 @@ async function restoreFirstHsm(
 
 /**
  * Tags the cluster for the custody report if the secrets are on the server's or the HSMs' machine. Returns
- * whether they are.
+ * the lines that tell the user how to reset the tag.
  */
 async function recordSecrets(
   { api, clusterId, secrets }: RestorePlan,
   options: RestoreOptions,
-): Promise<boolean> {
-  if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return false;
-  const { Hsms = [] } = await describeCluster(api, clusterId);
+): Promise<readonly string[]> {
+  const { Hsms = [], TagList = [] } = await describeCluster(api, clusterId);
+  // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
+  // the tag records are gone.
+  if (options.secretsOn === 'elsewhere') {
+    const tagged = TagList.find(({ Key }) => Key === SECRETS_TAG)?.Value;
+    if (tagged !== 'server' && tagged !== 'hsms') return [];
+    return [
+      `The tag ${SECRETS_TAG} is still ${tagged}, because a copy of the secrets may remain on that machine.`,
+      secretsText(api, clusterId, 'that machine'),
+    ];
+  }
+  if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return [];
   const locations = await Promise.all(
     Hsms.map(({ EniIp = '' }) =>
       locateThisMachine(api.endpoint.hostname, parseAddress(EniIp).host).catch(() => undefined),
     ),
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
-  // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
-  // the tag records are gone.
-  if (Value === undefined || Value === 'elsewhere') return false;
+  if (Value === undefined) return [];
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
-  return true;
+  return [secretsText(api, clusterId, 'this machine')];
 }
 
 /**
@@ -277,6 +287,6 @@ async function outcomeText(api: ApiClient, clusterId: string, name: string | und
   return `The HSMs of ${name} are active, and the store is still ${state}. To connect it:\n  ${commandLine(api.target, 'key-store', 'connect', name)}`;
 }
 
-const secretsText = ({ region, target }: ApiClient, clusterId: string): string =>
-  'Once you have deleted the secrets from this machine, record that for the custody report:\n' +
+const secretsText = ({ region, target }: ApiClient, clusterId: string, machine: string): string =>
+  `Once you have deleted the secrets from ${machine}, record that for the custody report:\n` +
   `  ${withTarget(secretsTagCommand(clusterId, 'elsewhere', region), { ...target, region: undefined })}`;

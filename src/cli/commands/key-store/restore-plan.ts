@@ -110,7 +110,7 @@ export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
   const isLacking = !isResumed && report !== undefined && report.HsmMissingKeyIds.length > 0;
   if (backupId !== undefined && !isLacking && !isResumed)
     throw new Failure(
-      `The HSMs of ${clusterId} are not known to lack a KMS key, so ${backupId} is not restored. To use that backup, create a cluster from it with aws cloudhsmv2 create-cluster.`,
+      `The HSMs of ${clusterId} are not known to lack a KMS key, so ${backupId} is not restored. To use that backup, create a cluster from it: docs/reference/hsm.md#restore-a-cluster-from-an-older-backup`,
     );
   if (!isLacking || (from === undefined && !isInBackup(report))) return keepingHsms(diagnosis);
   // The backup that lacks the fewest keys may be one of these very HSMs. An alternative has a key they lack.

@@ -1,6 +1,10 @@
 /**
  * Reads an HSM cluster's secrets from the file that `key-store create` wrote, or from a copy of it. The
  * secrets are an administrator's password, and the *unlock code*, which decrypts the HSMs' files and backups.
+ *
+ * A cluster that was created from a backup has the secrets of its source. Only the user can say which cluster
+ * that is, because a hostile server could name a related cluster in order to have it connected to KMS. The
+ * user says so by naming both the cluster's id and the source's file, and the cluster's profile remembers it.
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -34,6 +38,8 @@ export interface ClusterSecrets {
    */
   readonly unlockCodeFile: string | undefined;
   readonly passwordFile: string | undefined;
+  /** The cluster that the secrets file names, if that is another cluster. */
+  readonly sourceClusterId?: string | undefined;
   /**
    * The cluster's CA in PEM. The CA that is saved for the cluster on this machine takes precedence over the
    * secrets file, because a renewal updates only the saved CA.
@@ -49,12 +55,16 @@ export const SECRETS_HELP =
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
 /**
- * Returns the file of this cluster's secrets, if `given` is that file or its folder. Throws Failure if the
- * secrets are a folder with one file for each secret, which only development versions wrote.
+ * Returns the secrets file of this cluster, or of the source in its profile, if `given` is that file or its
+ * folder. Rejects with a Failure if the secrets are a folder with one file for each secret, which only
+ * development versions wrote.
  */
-function findFile(given: string, clusterId: string): string | undefined {
-  const path = isFile(given) ? given : join(given, secretsFileName(clusterId));
-  if (readSecretsFile(path)?.clusterId === clusterId) return path;
+async function findFile(given: string, clusterId: string): Promise<string | undefined> {
+  const source = (await readClusterProfile(clusterId))?.sourceClusterId;
+  for (const id of source === undefined ? [clusterId] : [clusterId, source]) {
+    const path = isFile(given) ? given : join(given, secretsFileName(id));
+    if (readSecretsFile(path)?.clusterId === id) return path;
+  }
   const folder = [join(given, clusterId), given].find((each) =>
     ['customerCA.crt', 'admin-password.txt'].every((name) => existsSync(join(each, name))),
   );
@@ -62,16 +72,13 @@ function findFile(given: string, clusterId: string): string | undefined {
   throw new Failure(`${developmentDataMessage(`The folder of secrets ${folder}`)}.`, EXIT_USAGE);
 }
 
-export const hasSecretsOf = (given: string, clusterId: string): boolean =>
-  findFile(given, clusterId) !== undefined;
+export const hasSecretsOf = async (given: string, clusterId: string): Promise<boolean> =>
+  (await findFile(given, clusterId)) !== undefined;
 
 /**
  * Like `readClusterSecrets`, but by default looks where `key-store create` wrote the secrets. If they are not
- * there, and this machine has saved the cluster's CA, the user is prompted for them.
- *
- * A cluster that was created from a backup has the secrets of its source. So if the user has named both the
- * cluster and a file, the file may be that of another cluster. If the cluster's id came from the server, that
- * is refused, because a hostile server could name a related cluster in order to have it connected to KMS.
+ * there, and this machine has saved the cluster's CA, the user is prompted for them. If `name`, which the user
+ * gave, is the cluster's id, the file may be that of another cluster.
  */
 export async function findClusterSecrets(
   clusterId: string,
@@ -81,8 +88,8 @@ export async function findClusterSecrets(
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
   const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
   const place = given ?? usual ?? defaultSecretsFolder();
-  const isChosen = (given === undefined || name === clusterId) && isFile(place);
-  const file = isChosen && readSecretsFile(place) !== undefined ? place : findFile(place, clusterId);
+  const isChosen = name === clusterId && readSecretsFile(place) !== undefined;
+  const file = isChosen ? place : await findFile(place, clusterId);
   return readSecretsIn(place, file, clusterId, { user, mayPrompt: given === undefined });
 }
 
@@ -95,7 +102,18 @@ export const readClusterSecrets = async (
   clusterId: string,
   user?: string,
 ): Promise<ClusterSecrets> =>
-  readSecretsIn(given, findFile(given, clusterId), clusterId, { user, mayPrompt: false });
+  readSecretsIn(given, await findFile(given, clusterId), clusterId, { user, mayPrompt: false });
+
+function missingSecrets(given: string, clusterId: string): Failure {
+  const other = readSecretsFile(given)?.clusterId;
+  const lines = [
+    `${given} does not have the secrets of ${clusterId}: pass the file ${secretsFileName(clusterId)}, or its folder, with --secrets.`,
+    other === undefined
+      ? 'If you created that cluster from a backup, see docs/reference/hsm.md#the-secrets-file-of-a-restored-cluster'
+      : `If you created that cluster from a backup of ${other}, run the command with ${clusterId} in place of the key store’s name.`,
+  ];
+  return new Failure(lines.join('\n'), EXIT_USAGE);
+}
 
 async function readSecretsIn(
   given: string,
@@ -103,14 +121,10 @@ async function readSecretsIn(
   clusterId: string,
   { user = ADMIN, mayPrompt }: { readonly user: string | undefined; readonly mayPrompt: boolean },
 ): Promise<ClusterSecrets> {
-  const missing = new Failure(
-    `${given} does not have the secrets of ${clusterId}: pass the file ${secretsFileName(clusterId)}, or its folder, with --secrets.`,
-    EXIT_USAGE,
-  );
   const kept = file === undefined ? undefined : readSecretsFile(file);
-  if (kept === undefined && !mayPrompt) throw missing;
+  if (kept === undefined && !mayPrompt) throw missingSecrets(given, clusterId);
   const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept?.trustAnchor;
-  if (trustAnchor === undefined) throw missing;
+  if (trustAnchor === undefined) throw missingSecrets(given, clusterId);
   const unlockCodeFile = kept?.unlockCode && file;
   const passwordFile = user === ADMIN ? kept?.password && file : undefined;
   // The other recovery keys in the folder are needed if the cluster has moved to another machine.
@@ -135,6 +149,7 @@ async function readSecretsIn(
     password: () => (password ??= read('password', passwordFile, HSM_PASSWORD, `Password of ${user}`)),
     unlockCodeFile,
     passwordFile,
+    sourceClusterId: kept?.clusterId === clusterId ? undefined : kept?.clusterId,
     trustAnchor,
     recoveryKeys,
   };

@@ -178,7 +178,7 @@ async function planClusters(
     const described = await describeCluster(api, id);
     if (!isActivated(described)) continue;
     const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
-    if (!hasSecretsOf(options.restore, id)) {
+    if (!(await hasSecretsOf(options.restore, id))) {
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
       continue;
     }
