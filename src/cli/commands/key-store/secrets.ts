@@ -77,8 +77,8 @@ export const hasSecretsOf = async (given: string, clusterId: string): Promise<bo
 
 /**
  * Like `readClusterSecrets`, but by default looks where `key-store create` wrote the secrets. If they are not
- * there, and this machine has saved the cluster's CA, the user is prompted for them. If `name`, which the user
- * gave, is the cluster's id, the file may be that of another cluster.
+ * there, and this machine has saved the cluster's CA, the user is prompted for them. If `name`, which the
+ * user gave, is the cluster's id, the file may be that of another cluster.
  */
 export async function findClusterSecrets(
   clusterId: string,
