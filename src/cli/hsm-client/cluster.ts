@@ -147,9 +147,11 @@ function savedPassword(
 ): string | undefined {
   const file = existingFile(passwordFile);
   if (file === undefined || (keyStore === name && server === api.endpoint.origin)) return file;
+  const add = `add --password-file ${quoteForShell(file)}`;
   throw new Failure(
-    `The server names ${clusterId}, which you created for the key store ${keyStore} at ${server}. ` +
-      `If that store was renamed or moved, add --password-file ${quoteForShell(file)}`,
+    keyStore === undefined
+      ? `The server names ${clusterId}, which this machine does not know as the cluster of ${name}. If you gave the store that cluster, ${add}`
+      : `The server names ${clusterId}, which you created for the key store ${keyStore} at ${server}. If that store was renamed or moved, ${add}`,
   );
 }
 
