@@ -41,6 +41,8 @@ interface Span {
 
 const SLEEP =
   /\bawait (?:(?:sleep|delay|wait|pause|setTimeout|setImmediate)\(|new Promise\(.*\bset(?:Timeout|Immediate)\b)/;
+/** The names under which tests import `setImmediate`. Loops that do work also yield with it. */
+const TURN = /\bawait (?:turn|nextTurn)\(/;
 const REPETITIONS_OR_TIME = /\b(?:rounds|now)\(/g;
 
 /** The files that may have a polling loop, with the reason. */
@@ -57,7 +59,7 @@ const OWN_POLLING: Readonly<Record<string, string>> = {
  * changes, or for a number of rounds, is none of them.
  */
 function findPollingLoops(text: string): readonly number[] {
-  if (!SLEEP.test(text)) return [];
+  if (!SLEEP.test(text) && !TURN.test(text)) return [];
   const source = (node: Span | null) => (node ? text.slice(node.start, node.end) : '');
   const loops: (Span & { test: Span | null; body: Span })[] = [];
   const exits: Span[] = [];
@@ -74,10 +76,11 @@ function findPollingLoops(text: string): readonly number[] {
   const leaves = (loop: Span) => (exit: Span) =>
     contains(loop, exit) && !functions.some((each) => contains(loop, each) && contains(each, exit));
   return loops
-    .filter((loop) => SLEEP.test(source(loop)))
+    .filter((loop) => SLEEP.test(source(loop)) || source(loop.body).search(TURN) === 0)
     .filter(
       (loop) =>
-        (source(loop.body).search(SLEEP) === 0 && !source(loop).startsWith('for (let')) ||
+        ([SLEEP, TURN].some((wait) => source(loop.body).search(wait) === 0) &&
+          !source(loop).startsWith('for (let')) ||
         /\w\(/.test(source(loop.test).replace(REPETITIONS_OR_TIME, '')) ||
         exits.some(leaves(loop)),
     )
@@ -105,6 +108,7 @@ test('a private copy of waitFor and a polling loop are found, and paced work is 
     'async function eventually(look) { for (;;) { if (await look()) return; await sleep(10); } }',
     'for (let tries = 0; !(await isTrue()); tries++) { assert.ok(tries < 600); await wait(200); }',
     'for (const end = now() + 1000; now() < end; await delay(50)) if (isDone) break;',
+    'while (commits() === flips) await turn();',
     'while (seen.length < 2) await new Promise((resolve) => setTimeout(resolve, 10));',
   ])
     assert.deepEqual(findPollingLoops(`'é';\n${planted}`), [2], planted);

@@ -199,7 +199,7 @@ test('updates of the row are rate limited, except those that make the cluster le
   lead();
   for (let flips = 0; flips < 200; flips += 1) {
     await report(flips % 2 === 0 ? LOCKED : {});
-    while (commits() === flips) await turn();
+    await waitFor('the commit of the report', () => commits() !== flips, { pauseMs: 1 });
   }
   // Without the rate limit, the first HSM's update would come first.
   await report(LOCKED);

@@ -73,7 +73,7 @@ const uses: Readonly<Record<string, Use>> = {
 
 test('the tests cover every operation that uses a key', () => {
   const using = Object.values(kmsOperations).filter(
-    ({ rule: row }) => row.kind === 'key' && row.usage !== undefined,
+    ({ rule }) => rule.kind === 'key' && rule.usage !== undefined,
   );
   assert.deepEqual(using.map(({ name }) => name).sort(), Object.keys(uses).sort());
   assert.equal(Object.keys(keySpecs).length, 20);

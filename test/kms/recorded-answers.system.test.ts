@@ -44,7 +44,7 @@ const recorded = readFileSync(file, 'utf8')
   .map((line) => JSON.parse(line) as Recorded);
 
 const isBuilt = (name: string): boolean =>
-  kmsService.operations.some((row) => row.name === name) || supportedSpec(name) !== undefined;
+  kmsService.operations.some((operation) => operation.name === name) || supportedSpec(name) !== undefined;
 /** Operations that are not built check their input too. */
 const isOfInput = ({ message }: Recorded): boolean => message?.includes('validation error') ?? false;
 const needed = (each: Recorded): readonly string[] => [

@@ -55,7 +55,9 @@ async function timeFailover(t: TestContext, standby: TestPostgres): Promise<Reco
   await site.failOver(standby);
   const promoted = performance.now();
   const secondsUntil = async (what: string, call: (client: KMS) => Promise<unknown>) => {
-    await Promise.all([kms, otherKms].map((client) => waitForSuccess(what, () => call(client))));
+    // The times are reported in tenths of a second.
+    const succeedsOn = (client: KMS) => waitForSuccess(what, () => call(client), { pauseMs: 100 });
+    await Promise.all([kms, otherKms].map(succeedsOn));
     return (performance.now() - promoted) / 1000;
   };
   const reads = await secondsUntil('the node serves', (client) => client.listKeys({}));

@@ -53,7 +53,7 @@ function membersIn(location: 'header' | 'querystring', { input }: ModelOperation
     }));
 }
 
-/** Returns the row that would serve the smallest request of an operation, or undefined if that is refused. */
+/** Returns the declaration that serves an operation's smallest request, or undefined if that is refused. */
 function route(operation: ModelOperation): S3Operation | undefined {
   const { method, requestUri } = operation.http;
   const url = new URL(requestUri.replace('{Bucket}', 'bucket').replace('{Key+}', 'key'), 'http://localhost');
@@ -115,19 +115,24 @@ const refusedHeaders = [
 test('operations accept every parameter of the model, and every header that is not refused on purpose', () => {
   const refused = new Set<string>();
   for (const operation of operations) {
-    const row = route(operation);
-    if (row?.name !== operation.name) continue;
+    const declaration = route(operation);
+    if (declaration?.name !== operation.name) continue;
     for (const { name } of membersIn('querystring', operation))
-      assert.ok(row.query?.includes(name) || row.marker?.[0] === name, `${row.name}: ${name}`);
+      assert.ok(
+        declaration.query?.includes(name) || declaration.marker?.[0] === name,
+        `${declaration.name}: ${name}`,
+      );
     for (const { name, values } of membersIn('header', operation))
-      if (!values.some((value) => isAccepted(row, name, value))) refused.add(name);
+      if (!values.some((value) => isAccepted(declaration, name, value))) refused.add(name);
   }
   assert.deepEqual([...refused].sort(), refusedHeaders);
 });
 
-function isAccepted(row: S3Operation, header: string, value: string): boolean {
+function isAccepted(declaration: S3Operation, header: string, value: string): boolean {
   try {
-    checkSupported(row, { head: new HttpHead(row.method, '/', [header, value], '127.0.0.1') });
+    checkSupported(declaration, {
+      head: new HttpHead(declaration.method, '/', [header, value], '127.0.0.1'),
+    });
     return true;
   } catch {
     return false;

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../src/base/ids.ts';
 import { contentsOf, countObjects, materialsIn } from '../../src/custody-report/collect/shared/objects.ts';
@@ -30,6 +29,7 @@ import { startCounting } from '../../src/server/api-process/recounts.ts';
 import { element } from '../support/any-service.ts';
 import { pauseAt } from '../support/faults.ts';
 import { ACCOUNT, REGION } from '../support/kms.ts';
+import { waitFor } from '../support/polling.ts';
 import { damageRow, overwriteRow } from '../support/rows.ts';
 import {
   clock,
@@ -144,7 +144,7 @@ test('a damaged count is unknown and not zero, and is repaired without an operat
   assert.equal(lastStored(key, (await listErasures(rows)).slice(-1)), undefined);
   await repair.reached;
   repair.resume();
-  while ((await rows.tallies('damaged')) === undefined) await turn();
+  await waitFor('the tallies of the bucket', async () => (await rows.tallies('damaged')) !== undefined);
   assert.equal((await contentsOf(rows, 'damaged'))?.under[0]?.objects, 1);
 });
 
@@ -159,7 +159,7 @@ test('a start does not wait for the count of many rows, which are unknown until 
   await end.reached;
   await assert.rejects(contentsOf(rows, 'older'), UnknownContentError);
   end.resume();
-  while ((await rows.tallies('older')) === undefined) await turn();
+  await waitFor('the tallies of the bucket', async () => (await rows.tallies('older')) !== undefined);
   assert.equal((await contentsOf(rows, 'older'))?.under[0]?.objects, 1);
 });
 

@@ -26,10 +26,10 @@ import { withFaults } from '../support/faults.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../support/kms.ts';
 import { localEngine } from '../support/local-engine.ts';
 
-const build = (row: Partial<OperationDeclaration<null>>) => {
+const build = (declaration: Partial<OperationDeclaration<null>>) => {
   const bind = () => ({ resolve: () => ({ resolved: null, targets: [] }), run: () => 'done' });
   const operations: OperationDeclaration<null>[] = [
-    { name: 'Encrypt', readOnly: true, accepts: 'all', audit: [], bind, ...row },
+    { name: 'Encrypt', readOnly: true, accepts: 'all', audit: [], bind, ...declaration },
   ];
   return buildService({ ...kmsService, operations }, null).operations.get('Encrypt');
 };
@@ -94,7 +94,7 @@ test('an operation cannot accept tags in a member that policies do not see', () 
     having('Items', { type: 'list', member: having('Tags') }),
   ]) {
     const model = { ...kmsService.model, operations: { Put: { name: 'Put', input, output: null } } };
-    const row: OperationDeclaration<null> = {
+    const declaration: OperationDeclaration<null> = {
       name: 'Put',
       readOnly: false,
       accepts: 'all',
@@ -102,7 +102,7 @@ test('an operation cannot accept tags in a member that policies do not see', () 
       bind: () => assert.fail(),
     };
     assert.throws(
-      () => buildService({ ...kmsService, model, operations: [row] }, null),
+      () => buildService({ ...kmsService, model, operations: [declaration] }, null),
       /would not see the tags/,
     );
   }
@@ -191,7 +191,7 @@ for (const { name, actionPrefix, model, tables, resources, operations, content }
         `a reset would keep a ${type}, but delete its key`,
       );
     }
-    if (operations.some((row) => row.name === 'PutResourcePolicy'))
+    if (operations.some((declaration) => declaration.name === 'PutResourcePolicy'))
       assert.ok(
         resources.some(({ policy }) => policy !== 'none'),
         'policies are stored, but never applied',

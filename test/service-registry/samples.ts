@@ -121,12 +121,14 @@ async function derivedSamples(
   const creations = operations.filter(
     ({ name }) => name.startsWith('Create') && name !== 'CreateRecoveryKey',
   );
-  for (const row of creations)
-    succeeded(await call(`${service}:${row.name}`, inputOf(apiOf(row, 'sample'), row.name)));
+  for (const operation of creations)
+    succeeded(
+      await call(`${service}:${operation.name}`, inputOf(apiOf(operation, 'sample'), operation.name)),
+    );
   const [type] = resources;
   const [arn = 'sample'] = type ? await taggedArns(call, type.type) : [];
   const name = (type && parseResourceArn(type, arn)?.name) ?? arn;
-  return operations.flatMap((row) =>
-    samplesOf(call, creations.includes(row) ? apiOf(row, 'new') : apiOf(row, name, arn)),
+  return operations.flatMap((operation) =>
+    samplesOf(call, creations.includes(operation) ? apiOf(operation, 'new') : apiOf(operation, name, arn)),
   );
 }

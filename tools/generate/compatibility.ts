@@ -32,9 +32,9 @@ const isOfVpcEndpoints = (member: string): boolean => member.startsWith('XksProx
 const asCode = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
 
 /** Returns the lists of a service's operations: those that are built, the others, and refused parameters. */
-function operationLists({ model, operations: rows }: ServiceDefinition): string {
+function operationLists({ model, operations: declarations }: ServiceDefinition): string {
   const all = Object.values(model.operations).map(({ name, input }) => {
-    const accepts = rows.find((row) => row.name === name)?.accepts;
+    const accepts = declarations.find((operation) => operation.name === name)?.accepts;
     const isRefused = (member: string) =>
       accepts !== undefined && ((accepts !== 'all' && !accepts.includes(member)) || isOfVpcEndpoints(member));
     return { name, isBuilt: accepts !== undefined, refused: Object.keys(input.members).filter(isRefused) };
@@ -83,14 +83,14 @@ const sections: Readonly<Record<string, (service: ServiceDefinition) => string>>
 /** The number of operations that AWS has. It has no entry for Lockholm's own services. */
 const awsOperations = new Map(botocore.services.map(({ service, operations }) => [service, operations]));
 
-function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {
+function summaryLines({ name, model, operations: declarations }: ServiceDefinition): readonly string[] {
   const line = (title: string, built: number, service = name) =>
     `| ${title} | ${built} | ${awsOperations.get(service) ?? 0} |`;
   const title = model.metadata.serviceFullName;
-  if (name !== 's3') return [line(title, rows.length)];
+  if (name !== 's3') return [line(title, declarations.length)];
   // Form uploads are not an operation of AWS's model.
-  const modelled = s3Table.filter((row) => row.body !== 'form');
-  const control = modelled.filter((row) => row.on === 'account').length;
+  const modelled = s3Table.filter((operation) => operation.body !== 'form');
+  const control = modelled.filter((operation) => operation.on === 'account').length;
   return [line(title, modelled.length - control), line('AWS S3 Control', control, 's3control')];
 }
 
@@ -317,7 +317,7 @@ and \`ListTags\` returns \`ResourceNotFoundException\`. There are no Insights ev
 `;
 }
 
-const s3Table = s3Operations.filter((row) => !refusedSettings.includes(row));
+const s3Table = s3Operations.filter((operation) => !refusedSettings.includes(operation));
 
 /** Returns a row for each group of headers and parameters that the same operations support. */
 function s3Lines(): readonly string[] {
@@ -330,7 +330,7 @@ function s3Lines(): readonly string[] {
     ...query.map((parameter) => `\`?${parameter}\``),
   ];
   const operationsWith = (input: string) =>
-    s3Table.flatMap((row) => (inputsOf(row).includes(input) ? [row.name] : [])).join(', ');
+    s3Table.flatMap((operation) => (inputsOf(operation).includes(input) ? [operation.name] : [])).join(', ');
   return [...Map.groupBy(new Set(s3Table.flatMap(inputsOf)), operationsWith)].map(
     ([names, inputs]) => `| ${inputs.join('; ')} | ${names} |`,
   );

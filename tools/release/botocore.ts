@@ -35,8 +35,8 @@ function listImplemented(): ReadonlyMap<string, Implemented> {
         new Map(operations.map(({ name }) => [name, assertDefined(model.operations[name], name)])),
       );
   // S3 has no shapes. test/s3/model.system.test.ts compares its parameters and headers.
-  const rows = operationTable.filter((row) => !refusedSettings.includes(row));
-  const { s3 = [], control = [] } = Object.groupBy(rows, ({ on }) => (on === 'account' ? 'control' : 's3'));
+  const served = operationTable.filter((operation) => !refusedSettings.includes(operation));
+  const { s3 = [], control = [] } = Object.groupBy(served, ({ on }) => (on === 'account' ? 'control' : 's3'));
   all.set('s3', new Map(s3.map(({ name }) => [name, {}])));
   all.set('s3control', new Map(control.map(({ name }) => [name.replace('AccountPublic', 'Public'), {}])));
   return all;

@@ -163,7 +163,7 @@ test('every call succeeds when socket pairs break at any point', async () => {
   }
   const before = answered;
   const working = Promise.all(users);
-  await Promise.race([waitFor('another answer', () => answered > before), working]);
+  await waitFor('another answer', () => Promise.race([working, answered > before]));
   running = false;
   await working;
 });

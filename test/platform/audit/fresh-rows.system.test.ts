@@ -215,7 +215,7 @@ for (const open of [onSqlite, onPostgres])
     test('after the acceptance, the revived alias can be deleted and the removed one created', async () => {
       const ofKey = async () =>
         (await client().send(new kms.ListAliasesCommand({ KeyId: untouched }))).Aliases;
-      await waitFor('an event of the key', async () => (await ofKey())?.length !== 0);
+      await waitFor('an alias of the key', async () => (await ofKey())?.length !== 0);
       await client().send(new kms.DeleteAliasCommand({ AliasName: 'alias/deleted' }));
       await client().send(new kms.CreateAliasCommand({ AliasName: 'alias/hidden', TargetKeyId: untouched }));
     });

@@ -199,7 +199,7 @@ export async function kmsSamples(
     },
   }));
   const takingAliases = Object.values(kmsOperations).filter(
-    ({ rule: row }) => row.kind === 'key' && row.forms === 'any',
+    ({ rule }) => rule.kind === 'key' && rule.forms === 'any',
   );
   const service = 'logs.amazonaws.com';
   return samplesOf(call, {
@@ -367,22 +367,22 @@ export async function s3Samples(server: Reachable): Promise<Sample[]> {
   succeeded(await s3('PUT', '/sample', { body: xml('CreateBucketConfiguration/Tags', TAG) }));
   succeeded(await s3('PUT', '/sample/a', { body: SECRET, headers: { 'x-amz-tagging': 'env=prod' } }));
   const samples: Sample[] = [];
-  for (const row of s3Table.filter(({ name }) => !SKIPPED.test(name))) {
-    const body = bodies[row.name] ?? '';
+  for (const declaration of s3Table.filter(({ name }) => !SKIPPED.test(name))) {
+    const body = bodies[declaration.name] ?? '';
     const common = {
       'Content-MD5': hash('md5', body, 'base64'),
-      ...(row.on === 'account' && { 'x-amz-account-id': ACCOUNT }),
+      ...(declaration.on === 'account' && { 'x-amz-account-id': ACCOUNT }),
     };
-    const actions = [row.action];
-    if (row.on === 'object' && row.versionAction) actions.push(row.versionAction);
-    if (row.createsBucket) actions.push('s3:TagResource');
+    const actions = [declaration.action];
+    if (declaration.on === 'object' && declaration.versionAction) actions.push(declaration.versionAction);
+    if (declaration.createsBucket) actions.push('s3:TagResource');
     for (const action of actions)
-      for (const headers of headerVariants[row.name] ?? [{}])
+      for (const headers of headerVariants[declaration.name] ?? [{}])
         samples.push({
-          operation: row.name,
+          operation: declaration.name,
           action,
           send: (options) =>
-            s3(row.method, pathOf(row, action === row.versionAction), {
+            s3(declaration.method, pathOf(declaration, action === declaration.versionAction), {
               ...options,
               body,
               headers: { ...common, ...headers, ...options.headers },

@@ -180,7 +180,7 @@ for (const [action, setting] of Object.entries(settings))
     for (const request of setting.writes) await write(request, true);
     const accepts = services
       .find((each) => each.name === service)
-      ?.operations.find((row) => row.name === name)?.accepts;
+      ?.operations.find((declaration) => declaration.name === name)?.accepts;
     const members = membersOf(shape).filter(
       ([path]) =>
         !OF_REQUEST.test(path) &&

@@ -95,10 +95,12 @@ async function underPatientWriter(t: TestContext, event: () => Promise<unknown>)
   let attempts = 0;
   await underWriter(event, async (service) => {
     const began = performance.now();
-    await waitForSuccess('a write', () => {
+    const attempt = () => {
       attempts++;
       return write(service);
-    });
+    };
+    // The reported number of failures depends on this pause.
+    await waitForSuccess('a write', attempt, { pauseMs: 500 });
     durations.push(Math.round(performance.now() - began));
   });
   const failures = attempts - durations.length;

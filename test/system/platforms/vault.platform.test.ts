@@ -34,7 +34,7 @@ const answers =
   () =>
     call(path).catch(() => false);
 
-/** Starts Vault, and waits until `isReady`. Rejects with Vault's output if it exits, or after two minutes. */
+/** Starts Vault, and waits until `isReady`. Rejects with Vault's output if it exits, or after the timeout. */
 async function startVault(seal: string, isReady: IsReady): Promise<AsyncDisposable> {
   const own = `storage "file" { path = "storage" }
     listener "tcp" {\n address = "${address}"\n tls_disable = true\n }

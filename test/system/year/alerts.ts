@@ -56,7 +56,7 @@ export async function attendToAlerts(site: Site): Promise<void> {
   const applied = new Set<string>();
   const since = new Map<string, number>();
   for (;;) {
-    const alert = await eventually('a problem does not end', async () => {
+    const alert = await eventually('the problems to end', async () => {
       const statuses = await Promise.all(site.servers.map((server) => site.status(server)));
       const problems = statuses.flatMap(({ Problems }) => Problems);
       for (const kind of since.keys()) if (!problems.some(({ Kind }) => Kind === kind)) since.delete(kind);

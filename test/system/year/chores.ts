@@ -23,7 +23,7 @@ export async function checkAges(site: Site): Promise<void> {
 
   const describe = (time: number) => `the oldest point of the backup is of ${new Date(time).toISOString()}`;
   // A node that has just become the leader may still be pruning.
-  const oldest = await eventually('the backup does not expire', async () => {
+  const oldest = await eventually('old backups to expire', async () => {
     const time = await site.findOldestBackup();
     const due = Math.max(time, site.backupsKeptFrom) + (periods.backup + 1) * DAY_MS;
     assert.ok(!site.isOverdue(due), describe(time));
@@ -47,7 +47,7 @@ export async function checkRetention(tenant: Tenant): Promise<void> {
   // A segment has a day of entries, and is removed whole. A leader may wait a minute before it does that,
   // and on nodes each skip of the clock ends its term sooner.
   if (site.isOverdue(0))
-    await eventually('the audit log does not expire', async () =>
+    await eventually('old audit events to expire', async () =>
       assert.equal(await hasEventOlderThan(periods.log + 3), false),
     );
   // The server may have been off for nine days.

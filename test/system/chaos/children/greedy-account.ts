@@ -179,8 +179,8 @@ try {
   const refusing = new Set<string>();
   for (const { name, operations, errors } of services)
     for (const sample of samples.get(name) ?? []) {
-      const row = operations.find((each) => each.name === sample.operation);
-      if (row === undefined || row.readOnly || REMOVES.test(row.name)) continue;
+      const declaration = operations.find((each) => each.name === sample.operation);
+      if (declaration === undefined || declaration.readOnly || REMOVES.test(declaration.name)) continue;
       for (let held = -1, now = (await usageOf(GREEDY)).Bytes; now > held; ) {
         const { status, text, headers } = await sendNew(sample, name);
         assert.doesNotMatch(text, /Internal(?:Error|Failure|Server|Exception)/, sample.action);

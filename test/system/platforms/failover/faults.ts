@@ -62,9 +62,9 @@ async function untilReplaced(
   const began = performance.now();
   const logs = () => nodes.map(({ server }, i) => server.logged().slice(from[i]));
   try {
-    await waitFor('another node leads', () =>
-      logs().some((log, i) => nodes[i] !== node && log.includes('this node leads')),
-    );
+    const anotherLeads = () => logs().some((log, i) => nodes[i] !== node && log.includes('this node leads'));
+    // The time is reported in tenths of a second.
+    await waitFor('another node leads', anotherLeads, { pauseMs: 100 });
     return `takeover ${((performance.now() - began) / 1000).toFixed(1)} s`;
   } catch (cause) {
     const { data } = nodes.find((each) => each !== node) ?? assert.fail();
