@@ -7,10 +7,12 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, wr
 import { cp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { isInRecoveryMode, readyPath, recoveringPath } from '../../src/backup/restore/recovery-files.ts';
 import { replaceData } from '../../src/backup/restore/replace-data.ts';
+import { databasePath, pendingRestorePath } from '../../src/base/files/data-files.ts';
 import { callOperator, callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
@@ -105,6 +107,41 @@ test('a new repository does not end recovery mode, and keeping the state suspend
     /check that --backup/,
   );
   assert.ok(!isInRecoveryMode(data), 'a start with the former repository records no recovery mode');
+});
+
+test('a planted restore.json accepts no old row without suspending the accounts', async () => {
+  const options = { data: join(folder, 'planted'), refusesRows: true };
+  const { data } = options;
+  function edit(statement: string): void {
+    using database = new DatabaseSync(databasePath(data), { timeout: 10_000 });
+    database.exec(statement);
+  }
+  await using started = new AsyncDisposableStack();
+  const first = started.adopt(await startProcess(options), async (open) => void (await open.stop()));
+  const revoked = await createRootKey(data);
+  edit("CREATE TABLE earlier AS SELECT * FROM row WHERE tbl = 'access-key'");
+  await callOperator(data, 'UpdateAccessKey', { AccessKeyId: revoked.accessKeyId, Status: 'Inactive' });
+  await first.stop();
+  edit("DELETE FROM row WHERE tbl = 'access-key'; INSERT INTO row SELECT * FROM earlier; DROP TABLE earlier");
+  async function useRevokedKey(): Promise<void> {
+    const server = await startProcess(options);
+    await new Client(server.endpoint, revoked, 1).kms.listKeys({}).finally(server.stop);
+  }
+  const plant = (more: object) =>
+    writeFileSync(
+      pendingRestorePath(data),
+      JSON.stringify({ format: 2, store: 'kept', proofs: [], ...more }),
+      { mode: 0o600 },
+    );
+
+  // Without an id, the restore looks as if it were complete.
+  plant({});
+  await assert.rejects(useRevokedKey(), /has not suspended the accounts/);
+  rmSync(pendingRestorePath(data));
+  await assert.rejects(useRevokedKey(), /has not suspended the accounts/);
+
+  plant({ id: 'whole', clusters: [], backup: '', path: '', time: 0, newestPoint: null });
+  await assert.rejects(useRevokedKey(), /is suspended/);
 });
 
 test('if the server has made changes of its own meanwhile, the accounts stay suspended', async () => {

@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { checkRowsAtStart } from '@lockholm/audit-tree/check-rows';
 import { findDecision } from '@lockholm/audit-tree/history/history';
-import { isInPlace, readPendingRestore, verifyRestored } from '@lockholm/backup/api-process';
+import { acceptKeptRows, isInPlace, readPendingRestore, verifyRestored } from '@lockholm/backup/api-process';
 import { backupTable } from '@lockholm/backup/state';
 import type { Log } from '@lockholm/base/log';
 import { declarationTable } from '@lockholm/custody-report/sources/server';
@@ -72,9 +72,7 @@ export async function unseal(
   const stopLeading = audit.lead();
   closing.defer(stopLeading);
   await domain.start(rows, restore !== undefined);
-  // The operator has chosen to keep the database as it is, although the audit log may be newer. The restore
-  // suspends all accounts, and could not change a refused row.
-  if (restore?.store === 'kept') await freshRows.trust(freshRows.tables);
+  if (restore?.store === 'kept') await acceptKeptRows(freshRows, rows);
   await checkRowsAtStart(freshRows, [declarationTable, backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
