@@ -1,6 +1,6 @@
 /** What `key-store restore` and a tenant's `init --restore` refuse, given the backup of the vectors. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import timers from 'node:timers/promises';
@@ -150,6 +150,47 @@ test('a restore asks before it passes over a backup that has further keys', asyn
   assert.ok(!calls.includes('RestoreHsm'));
   assert.notEqual(code, 0);
   assert.match(stdout + stderr, /backup-33333333333 may have further keys, but cannot be read now.*--yes/s);
+});
+
+test('a restore names the keys whose deletion could still be cancelled, before it loses them', async (t) => {
+  const { run, restore, answers, image, calls } = setUp(t);
+  const report = {
+    Image: { ...image, Target: 'machine', Part: Buffer.alloc(0), MissingKeys: 0 },
+    KeyIds: [],
+    NewerKeyIds: [],
+    HsmMissingKeyIds: [],
+    PendingDeletion: { KeyIds: ['saved', 'new'], NewerKeyIds: ['new'], HsmMissingKeyIds: [] },
+  };
+  answers.GetHsmImage = report;
+  const { stdout, stderr } = await restore();
+  assert.match(stdout + stderr, /scheduled for deletion: new\..*--yes/s);
+  assert.ok(!calls.includes('RestoreHsm'));
+
+  // A backup that the command can decrypt is compared by its content.
+  answers.GetHsmImage = { ...report, Image: image };
+  const opened = await run('replace');
+  assert.match(opened.stdout + opened.stderr, /scheduled for deletion: saved, new\./);
+
+  const halted = { ...survivor, HsmId: 'hsm-b', State: 'DEGRADED', StateCode: 'HALTED' } as const;
+  const kept = setUp(t, { Hsms: [survivor, halted] });
+  const PendingDeletion = { ...report.PendingDeletion, HsmMissingKeyIds: ['new'] };
+  kept.answers.GetHsmImage = { ...report, PendingDeletion };
+  const asked = await kept.restore();
+  assert.match(asked.stdout + asked.stderr, /HSMs that are left.*scheduled for deletion: new\./);
+});
+
+test('a backup from a folder does not overwrite a file that may have further KMS keys', async (t) => {
+  const { replaceMachine, answers, image, home, data } = setUp(t);
+  const Image = { ...image, Target: 'machine', MissingKeys: 0 };
+  answers.GetHsmImage = { Image, KeyIds: ['key'], NewerKeyIds: [], HsmMissingKeyIds: ['key'] };
+  mkdirSync(join(home, 'nas'));
+  writeFileSync(join(home, 'nas', ClusterId), (await decryptBytes(identity, Part)) ?? assert.fail());
+  const own = join(data, 'hsm-backups', image.BackupId);
+  mkdirSync(join(data, 'hsm-backups'), { mode: 0o700 });
+  writeFileSync(own, 'a newer backup');
+  const outcome = await replaceMachine('--from', 'nas');
+  assert.equal(readFileSync(own, 'latin1').slice(0, 14), 'a newer backup');
+  assertRefused(outcome, /would overwrite .*--from \S*hsm-backups/s);
 });
 
 test('if a related cluster has a missing key, a backup that may have it too is offered', async (t) => {

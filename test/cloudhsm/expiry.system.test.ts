@@ -8,7 +8,9 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { newKeyId } from '../../src/base/ids.ts';
 import type { ClusterImage } from '../../src/cloudhsm/images/image.ts';
+import { expireBackups } from '../../src/cloudhsm/lifecycle/backup-jobs.ts';
 import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
+import { deleteHsm } from '../../src/cloudhsm/operations/delete-hsm.ts';
 import { getHsmImage } from '../../src/cloudhsm/operations/machines/get-hsm-image.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
@@ -121,7 +123,7 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
 });
 
 test('a restore names a newer backup that cannot be read and has further keys', async (t) => {
-  const { setState } = await createKey();
+  const { keyId, setState } = await createKey();
   await setState('PendingDeletion');
   const [image = assert.fail()] = (await takeImages([])).images;
   parts.images.repository = {
@@ -140,6 +142,38 @@ test('a restore names a newer backup that cannot be read and has further keys', 
   const bound = getHsmImage.bind({ rows: hsm.rows, cloudHsm: parts }, '');
   const report = await bound.run({ ClusterId: id }, newCall(), () => stored);
   assert.partialDeepStrictEqual(report, { Image: { MissingKeys: 0 }, UnreadBackupId: image.backupId });
+  assert.partialDeepStrictEqual(report, { PendingDeletion: { KeyIds: [keyId], NewerKeyIds: [keyId] } });
+});
+
+test('an HSM that cannot be backed up is not deleted while the other HSMs are not checked', async (t) => {
+  const { setState } = await createKey();
+  t.after(() => setState('PendingDeletion'));
+  t.mock.method(parts.host, 'listsKeys', () => false);
+  const stored = (await parts.clusters.get(PLACE, id)) ?? assert.fail();
+  const [serving = assert.fail()] = stored.value.hsms;
+  const stopped = { ...serving, id: 'hsm-22222222222' };
+  const cluster = { ...stored, value: { ...stored.value, hsms: [serving, stopped] } };
+  const bound = deleteHsm.bind(parts, '');
+  const run = async () => bound.run({ ClusterId: id, HsmId: stopped.id }, newCall(), () => cluster);
+  await assert.rejects(run, /cannot be backed up/);
+});
+
+test('no backup expires while the HSMs are not checked and the newest list is damaged', async (t) => {
+  const { handle, setState, lose } = await createKey();
+  t.after(() => setState('PendingDeletion'));
+  await passDays(1);
+  await lose();
+  await passDays(1);
+  const [newest] = await parts.backups.ofCluster(PLACE, id);
+  const list = `${PLACE.account}/keys/${id}/${newest?.value.content?.keyList}`;
+  const intact = (await hsm.store.get(hsmLimitTable.name, list)) ?? assert.fail();
+  await damageRow(hsm, hsmLimitTable.name, list);
+  t.after(() =>
+    hsm.store.commit({ delete: [{ table: intact.table, id: list, version: intact.version + 1 }] }),
+  );
+  t.mock.method(parts.host, 'listsKeys', () => false);
+  await expireBackups({ ...PLACE, clusterId: id }, hsm.clock.now() + 8 * DAY_MS, parts);
+  assert.equal(await backupsWith(handle), 1);
 });
 
 test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {

@@ -281,6 +281,7 @@ ${operationLists(cloudHsmService)}
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
 - If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` refuses to delete such an HSM, or an HSM
   whose machine is lost. Use \`lockholm hsm mark-lost\` in both cases.
+  It also refuses to delete any other HSM that cannot be backed up, unless a remaining HSM is known to have every KMS key.
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
 - There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
   the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster that uses a hardware HSM cannot be shared.

@@ -49,7 +49,11 @@ export async function readNeededKeys(cluster: ClusterRecord, keyStores: KeyStore
   if (stores === undefined) return { keys: [], isPartial: true };
   const own = stores.filter(({ value }) => value.clusterId === cluster.id);
   const all = await Promise.all(own.map(({ value }) => keyStores.keys.neededBy(value)));
-  return { keys: all.flatMap(({ keys }) => keys), isPartial: all.some(({ isPartial }) => isPartial) };
+  return {
+    keys: all.flatMap(({ keys }) => keys),
+    isPartial: all.some(({ isPartial }) => isPartial),
+    pending: all.flatMap(({ pending = [] }) => pending),
+  };
 }
 
 /**

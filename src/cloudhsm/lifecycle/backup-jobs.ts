@@ -274,7 +274,8 @@ const expirable = (newestFirst: readonly StoredBackup[]): readonly StoredBackup[
 /**
  * Returns the backups that are older than the cluster's retention, and cannot be the last copy of a KMS key.
  * None expires while the cluster has no HSMs, or while they lack a recoverable key. If the HSMs are not
- * checked, a backup stays while it may have a key that the newest backup lacks.
+ * checked, a backup stays while it may have a key that the newest backup lacks. If that backup's list
+ * is damaged, all stay.
  */
 async function findExpired(
   cluster: ClusterRecord,
@@ -292,7 +293,7 @@ async function findExpired(
   const listOf = ({ value }: StoredBackup) => parts.lists.read(value, value.content);
   const newest = backups.find(({ value }) => value.state === 'READY');
   const current = list ?? (newest && (await listOf(newest)));
-  if (current === undefined) return old;
+  if (current === undefined) return newest?.value.content?.keyList === undefined ? old : [];
   const expired: StoredBackup[] = [];
   for (const backup of old) if (!isLastCopy(keys, current, await listOf(backup))) expired.push(backup);
   return expired;

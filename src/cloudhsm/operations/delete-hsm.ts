@@ -72,9 +72,9 @@ async function requireDeletable(
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
   const state = host.state(hsm.id);
   if (state === 'active' || state === 'zeroized') return isServed ? 'needs-backup' : 'is-saved';
-  // The keys of this HSM cannot be backed up, so the other HSMs or a backup must have them.
-  const { needed, missing } = await compareHsms(cluster, parts);
-  if (isServed && missing.length === 0) return 'needs-backup';
+  // The keys of this HSM cannot be backed up, so another HSM or a backup must be known to have them.
+  const { needed, complete } = await compareHsms(cluster, parts);
+  if (isServed && complete.length > 0) return 'needs-backup';
   // A backup's list shows that it has the KMS keys. Only the HSM's count can show other changes since then.
   const status = host.status(hsm.id);
   const isUnchanged = status !== undefined && status.saved > 0 && status.saved >= status.changes;

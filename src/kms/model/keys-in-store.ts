@@ -26,6 +26,8 @@ export interface NeededKeys {
   readonly keys: readonly StoreKey[];
   /** Whether a damaged row may belong to a further key. */
   readonly isPartial: boolean;
+  /** The keys that are scheduled for deletion. They are not needed, but their owner can still cancel that. */
+  readonly pending?: readonly StoreKey[];
 }
 
 /** The rows of one account and Region that may be keys of a store. */
@@ -68,6 +70,7 @@ export class StoreKeys {
   async neededBy(store: KeyStoreRecord): Promise<NeededKeys> {
     const { stores } = await this.#scanned(store);
     const keys: StoreKey[] = [];
+    const pending: StoreKey[] = [];
     let isPartial = false;
     for (const [rowId, storeId = store.id] of stores) {
       if (storeId !== store.id) continue;
@@ -79,9 +82,9 @@ export class StoreKeys {
       if (key === undefined) isPartial = true;
       else if (key.inStore === undefined) stores.delete(rowId);
       else if (key.inStore.id !== store.id) stores.set(rowId, key.inStore.id);
-      else if (!isToBeDeleted(key)) keys.push({ id: key.id, handle: key.inStore.handle });
+      else (isToBeDeleted(key) ? pending : keys).push({ id: key.id, handle: key.inStore.handle });
     }
-    return { keys, isPartial };
+    return { keys, isPartial, pending };
   }
 
   #candidatesIn(accountRegion: AccountRegion): Candidates {

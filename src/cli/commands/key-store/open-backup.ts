@@ -41,6 +41,8 @@ export interface OpenedBackup extends KeyComparison {
   readonly recoveryKeyFile?: string;
   /** The cluster's CA in PEM, checked against the secrets. */
   readonly trustAnchor: string;
+  /** The KMS keys that are scheduled for deletion, and that the backup is not known to have. */
+  readonly missingPendingKeys: readonly string[];
   /** If the backup is a file on one of the HSMs' machines, a zone of that machine. */
   readonly zone?: string | undefined;
   /** Set if the machine could not supply the backup's header, so that the unlock code was not tried. */
@@ -62,9 +64,9 @@ export async function openBackup(
   secrets: ClusterSecrets,
   from: string | undefined,
 ): Promise<OpenedBackup> {
-  const { Image: image, KeyIds: keys } = report;
+  const { Image: image } = report;
   if (from !== undefined)
-    return openBestFile(await findFiles(api, clusterId, from, image), clusterId, secrets, keys);
+    return openBestFile(await findFiles(api, clusterId, from, image), clusterId, secrets, report);
   if (image === undefined)
     throw new Failure(
       `${clusterId} has no intact backup. ${[report.Problem ?? '', ...withoutFileText(report)].join('\n')}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
@@ -79,9 +81,16 @@ export async function openBackup(
       `${source} cannot be read now. Its machine is unreachable, or the server's backup is failing.\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
     );
   if (image.Target === 'recovery-key')
-    return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, keys);
+    return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, report);
   const { trustAnchor } = secrets;
-  const opened = { id: image.BackupId, source, blob: undefined, trustAnchor, zone: image.AvailabilityZone };
+  const opened = {
+    id: image.BackupId,
+    source,
+    blob: undefined,
+    trustAnchor,
+    zone: image.AvailabilityZone,
+    missingPendingKeys: report.PendingDeletion?.NewerKeyIds ?? [],
+  };
   if (image.Part.length === 0) return { ...opened, ...comparisonIn(report), isUnopened: true };
   const code = await secrets.unlockCode();
   explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), code));
@@ -152,7 +161,7 @@ async function openBestFile(
   files: readonly Omit<Found, 'blob'>[],
   clusterId: string,
   secrets: ClusterSecrets,
-  keys: readonly string[],
+  report: model.BackupReport,
 ): Promise<OpenedBackup> {
   let best: Awaited<ReturnType<typeof openWhole>> | undefined;
   for (const file of files) {
@@ -161,7 +170,7 @@ async function openBestFile(
         { ...file, blob: await readFile(file.source) },
         clusterId,
         secrets,
-        keys,
+        report,
       );
       if (opened.missingKeys.length < (best?.missingKeys.length ?? Infinity)) best = opened;
     } catch (error) {
@@ -182,7 +191,7 @@ async function openWhole(
   found: Found,
   clusterId: string,
   secrets: ClusterSecrets,
-  keys: readonly string[],
+  { KeyIds: keys, PendingDeletion: pending }: model.BackupReport,
 ): Promise<OpenedBackup & { readonly missingKeys: readonly string[] }> {
   const { source, blob } = found;
   const code = await secrets.unlockCode();
@@ -207,6 +216,7 @@ async function openWhole(
     trustAnchor: backup.trustAnchor,
     keys,
     missingKeys: keys.filter((id) => !labels.has(id)),
+    missingPendingKeys: pending?.KeyIds.filter((id) => !labels.has(id)) ?? [],
   };
 }
 

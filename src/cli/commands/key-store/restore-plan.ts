@@ -142,7 +142,14 @@ const unreadBackupOf = ({ backup, report, from }: RestorePlan): string | undefin
 export const needsConfirmation = (plan: RestorePlan): boolean =>
   !plan.replaced.every(isEmpty) ||
   (plan.backup !== undefined && plan.backup.missingKeys?.length !== 0) ||
+  (plan.backup?.missingPendingKeys.length ?? 0) > 0 ||
   unreadBackupOf(plan) !== undefined;
+
+/** Names the keys that are scheduled for deletion, if there are any. `lacks` begins the sentence. */
+const pendingText = (lacks: string, keys: readonly string[] = []): string =>
+  keys.length === 0
+    ? ''
+    : ` ${lacks} these KMS keys, which are scheduled for deletion: ${namedKeys(keys)}. If you still need one, cancel its deletion first, and run this command again.`;
 
 /** Describes which HSMs are removed, where the cluster's keys will come from, and which keys are lost. */
 export function planText(plan: RestorePlan): string {
@@ -155,13 +162,17 @@ export function planText(plan: RestorePlan): string {
         ? ` They LACK the KMS keys ${namedKeys(missing)}.`
         : ' They are NOT CHECKED for the KMS keys.';
     const keys = hasCompleteHsm(cluster.Hsms ?? [], report) ? '' : doubt;
-    return [...removals, `${clusterId} gets its keys from the HSMs that are left.${keys}`].join('\n');
+    const pending = pendingText('They lack', report?.PendingDeletion?.HsmMissingKeyIds);
+    return [...removals, `${clusterId} gets its keys from the HSMs that are left.${keys}${pending}`].join(
+      '\n',
+    );
   }
   const others = report?.Alternatives?.filter(({ BackupId }) => BackupId !== backup.id) ?? [];
   const unread = unreadBackupOf(plan);
+  const pending = pendingText('It is not known to have', backup.missingPendingKeys);
   return [
     ...removals,
-    `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`,
+    `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}${pending}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
     ...(unread === undefined
       ? []

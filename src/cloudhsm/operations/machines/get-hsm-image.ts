@@ -5,12 +5,13 @@
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError } from '@lockholm/base/errors';
 import { FormatVersionError, headerOfBackup } from '@lockholm/keys/hsm/host';
+import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { NeededKeys, StoreKey } from '@lockholm/kms';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { CloudHsm } from '../../dependencies.ts';
 import { invalidRequest } from '../../errors.ts';
 import type { StoredImage } from '../../images/image.ts';
-import { mayHaveAny } from '../../key-lists/compare.ts';
+import { findMissing, mayHaveAny } from '../../key-lists/compare.ts';
 import { includesAll } from '../../key-lists/last-copy.ts';
 import {
   chooseBackup,
@@ -47,7 +48,7 @@ export const getHsmImage = operation('GetHsmImage', {
   audit: ['ClusterId', 'BackupId', 'Offset'],
   async run({ BackupId, Offset = 0 }, _call, { value: cluster }, { cloudHsm: parts }) {
     if (Offset > 0) return readFurtherPage(cluster, Offset, parts);
-    const { needed, missing, complete } = await compareHsms(cluster, parts);
+    const { needed, list, missing, complete } = await compareHsms(cluster, parts);
     const all = await listBackups(cluster, parts);
     const backup = await chooseBackup(
       cluster,
@@ -69,6 +70,7 @@ export const getHsmImage = operation('GetHsmImage', {
       NewerKeyIds: idsOf(backup?.missing ?? needed.keys),
       HsmMissingKeyIds: idsOf(missing),
       CompleteHsmIds: complete,
+      ...comparePending(needed, list, backup?.list),
       ...(backup && { Image: await describeBackup(cluster, backup, parts) }),
       ...(backup && findUnreadBackup(backup)),
       ...(backup?.missing?.length !== 0 && (await findAlternatives(cluster, all, { needed, wanted }, parts))),
@@ -94,6 +96,23 @@ const unreadRepository = () =>
 /** Names a better backup that cannot be read, unless the chosen one is known to have all its keys. */
 const findUnreadBackup = ({ list, passedOver }: LocatedBackup): Pick<model.BackupReport, 'UnreadBackupId'> =>
   passedOver === undefined || includesAll(list, passedOver.list) ? {} : { UnreadBackupId: passedOver.id };
+
+/** Compares the keys that are scheduled for deletion with the lists of the HSMs and of the backup. */
+function comparePending(
+  { pending: keys = [] }: NeededKeys,
+  inHsms: KeyList | undefined,
+  inBackup: KeyList | undefined,
+): Pick<model.BackupReport, 'PendingDeletion'> {
+  if (keys.length === 0) return {};
+  const missingFrom = (list: KeyList | undefined) => findMissing({ keys, isPartial: false }, list);
+  return {
+    PendingDeletion: {
+      KeyIds: idsOf(keys),
+      NewerKeyIds: idsOf(missingFrom(inBackup) ?? keys),
+      HsmMissingKeyIds: idsOf(missingFrom(inHsms) ?? []),
+    },
+  };
+}
 
 const idsOf = (keys: readonly StoreKey[]): readonly string[] => keys.map(({ id }) => id);
 

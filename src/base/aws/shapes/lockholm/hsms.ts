@@ -78,6 +78,10 @@ const backupReport = structure(
     NewerKeyIds: doc(listOf(text), 'Those that the backup is not known to have.'),
     HsmMissingKeyIds: doc(listOf(text), 'Those that the HSMs are known to lack.'),
     CompleteHsmIds: doc(listOf(hsmResourceId), 'The HSMs that are known to have all of KeyIds.'),
+    PendingDeletion: doc(
+      structure({ KeyIds: listOf(text), NewerKeyIds: listOf(text), HsmMissingKeyIds: listOf(text) }),
+      'KeyIds, NewerKeyIds and HsmMissingKeyIds for the KMS keys that are scheduled for deletion, if there are any.',
+    ),
     Image: hsmImage,
     UnreadBackupId: doc(
       hsmResourceId,
@@ -101,7 +105,16 @@ const backupReport = structure(
     ),
     Problem: doc(text, "Why new keys do not reach the server's backup."),
   },
-  ['CompleteHsmIds', 'Image', 'UnreadBackupId', 'Alternatives', 'BackupsWithoutFile', 'Related', 'Problem'],
+  [
+    'CompleteHsmIds',
+    'PendingDeletion',
+    'Image',
+    'UnreadBackupId',
+    'Alternatives',
+    'BackupsWithoutFile',
+    'Related',
+    'Problem',
+  ],
 );
 export type BackupReport = ValueOf<typeof backupReport>;
 

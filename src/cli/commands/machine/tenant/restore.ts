@@ -5,6 +5,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
@@ -13,7 +14,7 @@ import { splitList } from '@lockholm/base/text/comma-list';
 import { hsmBackupsPath } from '@lockholm/keys/hsm-host/files';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import type { HostFolder } from '@lockholm/server/supervisor/served-hsms';
-import { ApiClient } from '../../../client/api-client.ts';
+import { ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';
 import type { AddOptions } from '../../../enrollment/tenant-host.ts';
@@ -23,6 +24,7 @@ import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
 import { createPrivateFolder } from '../../../installation/user-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
+import { quoteForShell } from '../../../terminal/output.ts';
 import { readSecretsFile } from '../../../terminal/secrets-file.ts';
 import { clientFor, machineText, markLostConfirmed } from '../../hsm/mark-lost.ts';
 import { isBackupId } from '../../key-store/open-backup.ts';
@@ -34,6 +36,7 @@ import {
   planRestore,
   planText,
   type RestorePlan,
+  readReport,
 } from '../../key-store/restore-plan.ts';
 import { hasSecretsOf, readClusterSecrets } from '../../key-store/secrets.ts';
 import type { RecoveryOptions } from './options.ts';
@@ -60,6 +63,7 @@ export async function planMachineRestore(
   const zones = options.zones === undefined ? undefined : splitList(options.zones);
   const { own, replaced } = await findMachines(api, hostId, zones);
   const { plans, skipped } = await planClusters(api, options, own, replaced);
+  for (const plan of plans) await requireNoBetterFile(plan, data);
   const lost = replaced.filter(({ MarkedLost }) => MarkedLost === undefined);
   const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
   const losesKeys = plans.some(needsConfirmation);
@@ -200,6 +204,31 @@ const clustersWithoutHsms = async (api: ApiClient): Promise<readonly model.Machi
   (await listClusters(api)).flatMap(({ ClusterId = '', Hsms = [] }) =>
     Hsms.length === 0 ? { Region: api.region, ClusterId, HsmIds: [] } : [],
   );
+
+/**
+ * Rejects with a Failure if `storeBackup` would overwrite a file that may have a KMS key which the plan's
+ * backup lacks. The file in a backup folder takes the id of the newest backup, although it can be older.
+ */
+async function requireNoBetterFile({ api, clusterId, backup }: RestorePlan, data: string): Promise<void> {
+  if (backup?.blob === undefined || !isBackupId(backup.id)) return;
+  const { id, blob, source, missingKeys = [], missingPendingKeys } = backup;
+  const lacking = [...missingKeys, ...missingPendingKeys];
+  const folder = hsmBackupsPath(data);
+  const path = join(folder, id);
+  if (lacking.length === 0 || !existsSync(path) || blob.equals(await readFile(path))) return;
+  const report = await readReport(api, clusterId, id);
+  if (report instanceof ApiFailure) {
+    // The server has found that the file is damaged.
+    if (report.code === 'CloudHsmResourceNotFoundException') return;
+    throw report;
+  }
+  const alsoLacking = new Set([...report.NewerKeyIds, ...(report.PendingDeletion?.NewerKeyIds ?? [])]);
+  if (report.Image?.MissingKeys !== undefined && lacking.every((key) => alsoLacking.has(key))) return;
+  throw new Failure(
+    `Nothing was changed, because ${source} would overwrite ${path}, which may have further KMS keys. ` +
+      `To restore that file, use --from ${quoteForShell(folder)}. Otherwise move it to another folder.`,
+  );
+}
 
 async function storeBackup({ backup }: RestorePlan, data: string): Promise<void> {
   if (backup?.blob === undefined) return;
