@@ -29,7 +29,9 @@ const { id, connect } = await activeCluster(hsm, makeCustomerCa(), {
   BackupRetentionPolicy: { Type: 'DAYS', Value: '7' },
 });
 const prefix = `${PLACE.account}/${PLACE.region}`;
-await overwriteRow(hsm.rows, 'key-store', `${prefix}/cks-1`, { ...PLACE, id: 'cks-1', clusterId: id });
+const pointStoreTo = (clusterId: string) =>
+  overwriteRow(hsm.rows, 'key-store', `${prefix}/cks-1`, { ...PLACE, id: 'cks-1', clusterId });
+await pointStoreTo(id);
 
 await hsm.runJobs();
 
@@ -116,10 +118,20 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
   await lose();
   await damageRow(hsm, 'key', `${prefix}/${keyId}`);
   const { images, stale } = await takeImages(made);
+  const related = { ...(await parts.clusters.get(PLACE, id))?.value, id: 'cluster-22222222222' };
+  await overwriteRow(hsm.rows, 'hsm-cluster', `${prefix}/${related.id}`, {
+    ...related,
+    state: 'DELETED',
+    hsms: [],
+  });
+  await pointStoreTo(related.id);
+  const afterMove = await takeImages(made);
+  await pointStoreTo(id);
   const { table, id: row, version } = (await hsm.store.get('key', `${prefix}/${keyId}`)) ?? assert.fail();
   await hsm.store.commit({ delete: [{ table, id: row, version }] });
   assert.equal(images[0]?.backupId, made[0]?.backupId);
   assert.match(stale[0]?.problem ?? '', /damaged/);
+  assert.equal(afterMove.images[0]?.backupId, made[0]?.backupId, 'also if the store uses a related cluster');
 });
 
 test('a restore names a newer backup that cannot be read and has further keys', async (t) => {

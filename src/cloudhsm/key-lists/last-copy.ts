@@ -9,6 +9,7 @@ import type { Clusters } from '../model/cluster-lookup.ts';
 import { findMissing, mayHaveAny, readNeededKeys } from './compare.ts';
 
 export interface ProtectedKeys {
+  /** `isPartial` is also set if a damaged row may belong to a further key of `related`. */
   readonly needed: NeededKeys;
   /** The keys of stores that point to a related cluster. Such a store may have used this cluster before. */
   readonly related: readonly StoreKey[];
@@ -18,13 +19,17 @@ export async function readProtectedKeys(
   cluster: ClusterRecord,
   { clusters, keyStores }: { readonly clusters: Clusters; readonly keyStores: KeyStores },
 ): Promise<ProtectedKeys> {
-  const related: StoreKey[] = [];
+  const related: NeededKeys[] = [];
   for (const { value: store } of (await keyStores.all(cluster).catch(ignoreDamage)) ?? []) {
     if (store.clusterId === cluster.id) continue;
     const other = await clusters.get(cluster, store.clusterId).catch(ignoreDamage);
-    if (other?.value.family === cluster.family) related.push(...(await keyStores.keys.neededBy(store)).keys);
+    if (other?.value.family === cluster.family) related.push(await keyStores.keys.neededBy(store));
   }
-  return { needed: await readNeededKeys(cluster, keyStores), related };
+  const needed = await readNeededKeys(cluster, keyStores);
+  return {
+    needed: { ...needed, isPartial: [needed, ...related].some(({ isPartial }) => isPartial) },
+    related: related.flatMap(({ keys }) => keys),
+  };
 }
 
 /** Whether `current` is known to have every key of `saved`. */
