@@ -31,7 +31,7 @@ export async function removeKeptMarker(rows: Rows): Promise<RowsChange> {
   return marker === undefined ? {} : markerTable.delete(marker);
 }
 
-/** Rejects with BackupError `damaged` if rows were accepted, and the accounts were not suspended afterwards. */
+/** Rejects with BackupError `damaged` if rows were accepted without a suspension of the accounts. */
 export async function requireKeptRowsSuspended(rows: Rows): Promise<void> {
   if ((await rows.get(markerTable, MARKER_ROW)) === undefined) return;
   throw new BackupError(
