@@ -17,7 +17,8 @@ import { initRepository } from '../../src/backup/repository/folder.ts';
 import { messageOf } from '../../src/base/errors.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
-import { findFrames } from '../../src/platform/audit/journal/local/frames.ts';
+import { readSpool } from '../../src/platform/audit/journal/local/spool.ts';
+import { readHeadFile } from '../../src/platform/audit/journal/local/store.ts';
 import { readRestoredLog } from '../../src/platform/audit/journal/restored-log.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeRow } from '../../src/platform/database/row-content.ts';
@@ -284,16 +285,16 @@ class Game {
   }
 
   /**
-   * Blocks that no recovery point has yet have only one copy. This makes no call, which would add another.
+   * Waits until the backup has every event, because a block that no recovery point has yet has only one copy.
+   * That includes the events in the spool, whose block the server is about to write. This makes no call,
+   * which would add another event.
    */
   async #awaitBackupOfLog(): Promise<void> {
-    const sizeOfLog = (): number => {
-      const [head] = findFrames(readFileSync(`${this.#data}/journal/head`));
-      return JSON.parse(String(head?.data)).size;
-    };
-    await waitFor(
-      'a recovery point with the whole log',
-      async () => (await this.#site.newestPoint()).journal.size >= sizeOfLog(),
-    );
+    const folder = join(this.#data, 'journal');
+    await waitFor('a recovery point with the whole log', async () => {
+      const { journal } = await this.#site.newestPoint();
+      const { head, spooled } = (await readHeadFile(folder, { damaged: assert.fail })) ?? assert.fail();
+      return journal.size >= head.size && (await readSpool(folder, spooled)).length === 0;
+    });
   }
 }
