@@ -32,6 +32,7 @@ const LONG_FILES = [
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
   'test/system/docs/recipes.system.test.ts',
+  'test/system/docs/who-can-read-it.system.test.ts',
   'test/system/events/events.system.test.ts',
   'test/system/examples/memory.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
