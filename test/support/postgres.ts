@@ -149,8 +149,12 @@ export async function startPostgres(
       ['-D', data, ...args, ...(settings.fsync === 'on' ? [] : ['--no-sync'])],
       options,
     );
-  if (standbyOf !== undefined) await run('pg_basebackup', '-d', standbyOf, '-R', '-c', 'fast');
-  else if (!existsSync(data)) {
+  if (standbyOf !== undefined) {
+    // Without a replication slot, a checkpoint can remove WAL that the standby has not received yet. The
+    // standby could then never connect again.
+    const slot = `--slot=standby_${crypto.randomUUID().replaceAll('-', '')}`;
+    await run('pg_basebackup', '-d', standbyOf, '-R', '-c', 'fast', '--create-slot', slot);
+  } else if (!existsSync(data)) {
     const file = postgres.writeFile('password', password);
     await run('initdb', '-U', 'lockholm', '--pwfile', file, '-A', 'scram-sha-256', '-E', 'UTF8');
   }

@@ -82,7 +82,12 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
   let servers = 0;
   const startDatabase = async (standbyOf?: string) => {
     const place = { ...(disk && { data: join(disk, `${++servers}`) }), ...(standbyOf && { standbyOf }) };
-    const settings = { max_wal_size: '48MB', min_wal_size: '48MB', wal_keep_size: '16MB' };
+    const settings = {
+      max_wal_size: '48MB',
+      min_wal_size: '48MB',
+      wal_keep_size: '16MB',
+      max_slot_wal_keep_size: '16MB',
+    };
     return started.adopt(await startPostgres(settings, place), (open) => open.destroy());
   };
   const [first, store] = await Promise.all([startDatabase(), startLockholmStore()]);
