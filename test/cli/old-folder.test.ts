@@ -1,6 +1,6 @@
 /** After a restore, the advice to erase the old data folder spares whatever the restored server uses. */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { oldFolderAdvice } from '../../src/cli/commands/backup/old-folder.ts';
@@ -24,4 +24,13 @@ test('the folder of the HSMs is to be erased only if it changes with the data fo
 test('the old folder is not to be erased if it has the seal or the restored data', async () => {
   assert.match(await adviceWith('seal: data/seal'), /^Do not erase .* uses data\/seal\.$/);
   assert.match(await adviceWith('', 'data/restored'), /^Do not erase .* uses data\/restored\.$/);
+});
+
+test('the old folder is not to be erased if a symbolic link leads to a seal in it', async () => {
+  await mkdir(join(folder.path, 'data'), { recursive: true });
+  await writeFile(join(folder.path, 'data/seal'), '');
+  await symlink('data/seal', join(folder.path, 'linked-seal'));
+  await symlink('data', join(folder.path, 'linked-folder'));
+  assert.match(await adviceWith('seal: linked-seal'), /^Do not erase .* uses linked-seal\.$/);
+  assert.match(await adviceWith('seal: linked-folder/seal'), /^Do not erase .* uses linked-folder\/seal\.$/);
 });

@@ -1,4 +1,5 @@
 /** The advice about the old data folder, after `lockholm backup restore` has filled a new one. */
+import { existsSync, realpathSync } from 'node:fs';
 import { isWithin } from '@lockholm/base/files/disks';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import { desiredHsmHome } from '@lockholm/keys/hsm-host/home';
@@ -16,6 +17,12 @@ const pathsInUse = (settings: Settings): readonly string[] => [
   ...apiProcessNeeds(settings).map(({ path }) => path),
 ];
 
+const followLinks = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
+
+/** Whether erasing `folder` would remove `path`, or the file to which that path leads. */
+const isErasedWith = (path: string, folder: string): boolean =>
+  isWithin(path, folder) || isWithin(followLinks(path), followLinks(folder));
+
 /**
  * Returns the advice to erase the data folder that the configuration file `file` names, or a warning if the
  * server needs something in it after the switch to `restored`. Both paths are absolute. The default folder of
@@ -26,7 +33,9 @@ export function oldFolderAdvice(file: string, restored: string): readonly string
   const after = readAsRestored(file, file, restored);
   if (before === undefined || after === undefined) return [];
   const old = [...new Set([before.data, ...(before.hsmFiles === null ? [desiredHsmHome(before)] : [])])];
-  const needed = [file, ...pathsInUse(after)].find((path) => old.some((folder) => isWithin(path, folder)));
+  const needed = [file, ...pathsInUse(after)].find((path) =>
+    old.some((folder) => isErasedWith(path, folder)),
+  );
   const names = old.map(quoteForShell).join(' and ');
   if (needed !== undefined)
     return [`Do not erase ${names} as a whole, because the restored server uses ${quoteForShell(needed)}.`];
