@@ -82,7 +82,8 @@ export class StoreKeys {
       if (key === undefined) isPartial = true;
       else if (key.inStore === undefined) stores.delete(rowId);
       else if (key.inStore.id !== store.id) stores.set(rowId, key.inStore.id);
-      else (isToBeDeleted(key) ? pending : keys).push({ id: key.id, handle: key.inStore.handle });
+      else if (isToBeDeleted(key)) pending.push({ id: key.id, handle: key.inStore.handle });
+      else keys.push({ id: key.id, handle: key.inStore.handle });
     }
     return { keys, isPartial, pending };
   }
