@@ -7,7 +7,7 @@ import { GenericContainer, Wait } from 'testcontainers';
 const source = fileURLToPath(new URL('../init.yaml', import.meta.url));
 
 test('the server has the key of the init file', async () => {
-  await using lockholm = await new GenericContainer('registry.example.com/lockholm:0.8.0')
+  await using lockholm = await new GenericContainer('registry.example.com/lockholm:0.9.0')
     .withEnvironment({ LOCKHOLM_DEV_OPEN: '1', LOCKHOLM_INIT: '/init.yaml' })
     .withCopyFilesToContainer([{ source, target: '/init.yaml' }])
     .withExposedPorts(4566)

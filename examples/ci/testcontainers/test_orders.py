@@ -9,7 +9,7 @@ INIT = Path(__file__).parent.parent / 'init.yaml'
 
 def test_the_server_has_the_key_of_the_init_file():
     container = (
-        DockerContainer('registry.example.com/lockholm:0.8.0')
+        DockerContainer('registry.example.com/lockholm:0.9.0')
         .with_env('LOCKHOLM_DEV_OPEN', '1')
         .with_env('LOCKHOLM_INIT', '/init.yaml')
         .with_volume_mapping(str(INIT), '/init.yaml')
