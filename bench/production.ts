@@ -7,10 +7,10 @@
  *
  * By default, it compares the kinds of backup, with the AWS CLI and SDK as clients.
  *
- * `--against` compares large transfers with those of a commit and of MinIO, and the role's `Encrypt` with the
- * root user's. The backup and the objects are in directories, unless `--backup-bucket` and `--objects` put
- * them in a store, whose CPU time is not counted. The store is SeaweedFS without TLS, unless `--tls-store`
- * names another.
+ * `--against` compares large transfers with those of a commit, and the role's `Encrypt` with the root user's.
+ * The backup and the objects are in directories, unless `--backup-bucket` and `--objects` put them in a
+ * store, whose CPU time is not counted. The store is SeaweedFS without TLS, unless `--tls-store` names
+ * another.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
@@ -56,7 +56,9 @@ assert.ok(
   commit !== undefined || !(hasBackupBucket || hasObjectBucket || tlsStore || only),
   '--backup-bucket, --objects, --tls-store and --only need --against.',
 );
-assert.ifError(skipWithout('weed', commit === undefined ? 'python-clients' : 'minio') || undefined);
+assert.ifError(skipWithout('weed') || undefined);
+if (commit === undefined) assert.ifError(skipWithout('python-clients') || undefined);
+if (values['tls-store'] === 'minio') assert.ifError(skipWithout('minio') || undefined);
 
 // An interrupt fails the next transfer, so that the servers stop and their gigabytes of data are removed.
 const interrupt = new AbortController();

@@ -2,8 +2,9 @@
  * Measures throughput, latency and CPU time of a server from `lockholm init`, and of other servers, on Linux.
  * It prints tables, saves the results as JSON, and draws a chart in an SVG file beside them.
  *
- * Usage: npm run bench -- speed [--publish] [--runs N] [--seconds N] [--warm-up N] [--redraw]
+ * Usage: npm run bench -- speed [--publish] [--runs N] [--seconds N] [--files N] [--redraw]
  *
+ * `--seconds` is the length of a measurement of small requests, and `--files` that of a large transfer.
  * `--publish` uses the files in docs/images/ instead of bench/results/, and updates the pages' tables.
  * `--redraw` reads the results instead of measuring. Each run starts its own servers, because two processes
  * of one program differ more than two measurements of one process. The results are saved after every run.
@@ -12,83 +13,48 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { assertDefined } from '../src/base/ids.ts';
 import { skipWithout } from '../test/support/programs.ts';
 import { benchPath, projectPath } from './harness/paths.ts';
 import { currentMachine } from './harness/results.ts';
 import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
 import { inTurns, measureLoad } from './speed/measure.ts';
-import { isLockholm, type Results, type Sample, WITHOUT_BACKUP } from './speed/results.ts';
-import { PART_MIB } from './speed/s3-client.ts';
-import type { PreparedLoad } from './speed/send.ts';
+import type { Results, Sample } from './speed/results.ts';
 import { type MeasuredServer, startServers } from './speed/servers.ts';
 import { renderPages, renderTables } from './speed/tables.ts';
+import { rateOf, warmUpUntilSteady } from './speed/warm-up.ts';
+import { type Length, type Workload, workloads } from './speed/workloads.ts';
 
 const { values: options } = parseArgs({
   options: {
     publish: { type: 'boolean', default: false },
     runs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '2' },
-    'warm-up': { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '6' },
+    files: { type: 'string', default: '16' },
     redraw: { type: 'boolean', default: false },
   },
 });
 const runs = Number(options.runs);
-const seconds = Number(options.seconds);
-const jitSeconds = Number(options['warm-up']);
+const length: Length = { seconds: Number(options.seconds), files: Number(options.files) };
 assert.ok(
-  runs >= 1 && seconds > 0 && jitSeconds > 0,
-  '--runs, --seconds and --warm-up take positive numbers.',
+  runs >= 1 && length.seconds > 0 && length.files >= 1,
+  '--runs, --seconds and --files take positive numbers.',
 );
 const resultsFile = options.publish
   ? projectPath('docs/images/speed.json')
   : benchPath('results', 'speed.json');
 
-/** The warm-up of a server that has nothing to compile. */
-const SHORT_WARM_UP_SECONDS = 0.3;
-
-interface Workload {
-  readonly title: string;
-  readonly mibPerRequest?: number;
-  /** Lockholm first runs this workload for `--warm-up` seconds, so that V8 optimizes its code. */
-  readonly needsJit?: true;
-  /** Lockholm is also measured without a backup. In other workloads, the difference is within the noise. */
-  readonly showsBackupCost?: true;
-  /** Returns undefined if the server lacks the API. */
-  prepare(server: MeasuredServer, seconds: number): Promise<PreparedLoad> | PreparedLoad | undefined;
-}
-
-/** Each download must follow its upload. */
-const workloads: readonly Workload[] = [
-  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ kms }, time) => kms?.('Encrypt', 64, time) },
-  { title: 'Encrypt, one at a time', prepare: ({ kms }, time) => kms?.('Encrypt', 1, time) },
-  { title: 'Sign a digest', needsJit: true, prepare: ({ kms }, time) => kms?.('Sign', 16, time) },
-  { title: 'Verify a digest', prepare: ({ kms }, time) => kms?.('Verify', 16, time) },
-  { title: 'Upload 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.uploadSmall(time) },
-  { title: 'Upload 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.uploadSmall(time, 1) },
-  { title: 'Download 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.downloadSmall(time) },
-  { title: 'Download 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.downloadSmall(time, 1) },
-  {
-    title: 'Upload large files',
-    showsBackupCost: true,
-    mibPerRequest: PART_MIB,
-    prepare: ({ s3 }, time) => s3?.uploadLarge(time),
-  },
-  {
-    title: 'Download large files',
-    mibPerRequest: PART_MIB,
-    prepare: ({ s3 }, time) => s3?.downloadLarge(time),
-  },
-];
+/** One step of a warm-up. */
+const STEP: Length = { seconds: 1, files: 1 };
 
 async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
-  if (server.name === WITHOUT_BACKUP && !workload.showsBackupCost) return undefined;
-  const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
-  const warmUp = await workload.prepare(server, warmUpSeconds);
-  if (warmUp === undefined) return undefined;
-  await warmUp();
-  return measureLoad(workload, server, () => assertDefined(workload.prepare(server, seconds), 'the load'));
+  if (!workload.appliesTo(server)) return undefined;
+  const warmUp = await warmUpUntilSteady(async () => rateOf(await workload.prepare(server, STEP)));
+  const sample = await measureLoad(workload, server, async () => {
+    await workload.prepareCache?.(server, length);
+    return workload.prepare(server, length);
+  });
+  return { ...sample, warmUp };
 }
 
 async function measureRun(run: number, interrupt: AbortSignal): Promise<Sample[]> {

@@ -47,6 +47,18 @@ export const lockholmInClone: Contender = {
   }),
 };
 
+/** The server that docs/getting-started/testing.md recommends for tests. */
+export const lockholmForTests: Contender = {
+  ...lockholm,
+  name: 'lockholm-dev',
+  about: 'serve --dev --data :memory:',
+  command(port, _folder, checkout) {
+    const { program, args } = lockholm.command(port, ':memory:', checkout);
+    return { program, args: [...args, '--dev'] };
+  },
+  credentials: () => ({ accessKeyId: 'test', secretAccessKey: 'test' }),
+};
+
 export const lockholmWithBackup: Contender = {
   ...lockholm,
   name: 'lockholm-backup',

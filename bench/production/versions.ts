@@ -1,12 +1,11 @@
 /**
- * Compares the working tree with a commit, with MinIO, and with itself without a backup. The servers take
- * turns, so each round yields a ratio of two figures that were measured within seconds of each other.
+ * Compares the working tree with a commit, and with itself without a backup. The servers take turns, so
+ * each round yields a ratio of two figures that were measured within seconds of each other.
  */
 import { assertDefined } from '../../src/base/ids.ts';
 import { lockholmMain } from '../../test/support/environment.ts';
 import { buildCommit } from '../against.ts';
 import { programIn } from '../contenders/lockholm.ts';
-import { minioWithTls } from '../groups/s3-tls.ts';
 import { peakMibOfTree } from '../harness/cpu.ts';
 import type { Storage } from '../harness/deployment.ts';
 import { median, quantile } from '../harness/results.ts';
@@ -15,7 +14,7 @@ import { WARM_UP_SECONDS } from '../rounds.ts';
 import { inTurns, measureLoad } from '../speed/measure.ts';
 import { backedUpThroughput, cpuTime, type Metric, type Sample, throughput } from '../speed/results.ts';
 import { FILE_MIB, newPath, PART_MIB } from '../speed/s3-client.ts';
-import { type LockholmServer, type ObjectStore, startLockholm, startObjectStore } from '../speed/servers.ts';
+import { type LockholmServer, startLockholm } from '../speed/servers.ts';
 import { renderTable } from '../speed/tables.ts';
 
 interface Settings {
@@ -49,10 +48,10 @@ function compare(
 }
 
 /** Uploads new files, downloads each of them once, and then downloads one of them repeatedly. */
-async function measureTransfers(servers: readonly ObjectStore[], files: number, interrupt: AbortSignal) {
+async function measureTransfers(servers: readonly LockholmServer[], files: number, interrupt: AbortSignal) {
   const repeated = newPath();
   const paths = [repeated, ...Array.from({ length: files - 1 }, newPath)];
-  const steps: Record<string, (server: ObjectStore, path: string) => Promise<number[]>> = {
+  const steps: Record<string, (server: LockholmServer, path: string) => Promise<number[]>> = {
     [UPLOAD]: ({ s3 }, path) => s3.uploadFile(path),
     [FIRST_DOWNLOAD]: ({ s3 }, path) => s3.downloadFile(path),
     [REPEATED_DOWNLOAD]: ({ s3 }) => s3.downloadFile(repeated),
@@ -78,8 +77,7 @@ async function compareTransfers(now: LockholmServer, then: LockholmServer, setti
     ...newStorage(),
     backup: 'none',
   });
-  const minio = await startObjectStore(closing, 'MinIO', minioWithTls);
-  const servers = [then, now, noBackup, minio];
+  const servers = [then, now, noBackup];
   const files = Math.ceil(mib / FILE_MIB);
   const samples: Sample[] = [];
   for (let round = 0; round <= rounds; round++) {
@@ -87,18 +85,18 @@ async function compareTransfers(now: LockholmServer, then: LockholmServer, setti
     const measured = await measureTransfers(inTurns(servers, round), files, interrupt);
     if (round > 0) samples.push(...measured);
   }
-  const rows = (step: string, unit: string, metric: Metric, baselines: readonly ObjectStore[]) => {
-    const figuresOf = ({ name }: ObjectStore) =>
+  const rows = (step: string, unit: string, metric: Metric, baselines: readonly LockholmServer[]) => {
+    const figuresOf = ({ name }: LockholmServer) =>
       samples.filter(({ workload, server }) => workload === step && server === name).map(metric.measure);
     return baselines.map((other) =>
       compare(`${step}, ${unit}`, figuresOf(now), other.name, figuresOf(other)),
     );
   };
   return [
-    ...rows(UPLOAD, 'CPU ms per MiB', cpuTime, [then, minio, noBackup]),
+    ...rows(UPLOAD, 'CPU ms per MiB', cpuTime, [then, noBackup]),
     ...rows(UPLOAD, 'MiB/s until backed up', backedUpThroughput, [then]),
-    ...rows(FIRST_DOWNLOAD, 'MiB/s', throughput, [then, minio]),
-    ...rows(REPEATED_DOWNLOAD, 'MiB/s', throughput, [then, minio]),
+    ...rows(FIRST_DOWNLOAD, 'MiB/s', throughput, [then]),
+    ...rows(REPEATED_DOWNLOAD, 'MiB/s', throughput, [then]),
     compare('Peak memory, sum of all processes, MiB', [peakMibOfTree(now.pid)], then.name, [
       peakMibOfTree(then.pid),
     ]),

@@ -15,17 +15,19 @@ import {
   throughput,
 } from './results.ts';
 
-const WIDTH = 840;
+const WIDTH = 950;
 const MARGIN = 16;
 const LINE_HEIGHT = 20;
 /** Lockholm's own figures, each with the right edge of its column. */
 const FIGURES: readonly (readonly [Metric, number])[] = [
-  [throughput, 330],
+  [throughput, 335],
   [p99Latency, 435],
 ];
+/** The right edge of the column with Lockholm's throughput under SSE-KMS. */
+const SSE_KMS_X = WIDTH - MARGIN;
 const LONGEST_BAR = 80;
 /** Returns the position from which the bars of a peer's column start. */
-const axisX = (column: number): number => 542 + column * 195;
+const axisX = (column: number): number => 537 + column * 185;
 
 const FASTER = 'fill="#0b5cad"';
 const SLOWER = 'fill="#bc5a10"';
@@ -56,21 +58,24 @@ function drawBar(ours: Series, peer: Series, x: number, y: number, largest: numb
     : [axis, bar(x - width, SLOWER), text(x + 6, y, `${formatFigure(factor)}× slower`, SLOWER)];
 }
 
-const drawHeader = ({ peers }: Comparison, y: number): string[] => [
-  text(MARGIN, y, 'Lockholm', BOLD),
+const drawHeader = ({ pairing, withSseKms, peers }: Comparison, y: number): string[] => [
+  text(MARGIN, y, pairing.title, BOLD),
   ...FIGURES.map(([{ title }, x]) => text(x, y, title, BOLD, RIGHT)),
   ...peers.map(([{ server }], column) =>
     text(axisX(column), y, `against ${server}`, BOLD, 'text-anchor="middle"'),
   ),
+  ...(withSseKms ? [text(SSE_KMS_X, y, 'With SSE-KMS', BOLD, RIGHT)] : []),
   `<path d="M${MARGIN},${y + 6}H${WIDTH - MARGIN}" stroke="#d1d9e0"/>`,
 ];
 
-const drawRow = ({ workload, ours, peers }: Comparison, y: number, largest: number): string[] => [
+const drawFigure = (metric: Metric, series: Series, x: number, y: number): string =>
+  text(x, y, `${formatFigure(medianOf(metric, series))} ${metric.unitOf(series[0])}`, RIGHT);
+
+const drawRow = ({ workload, ours, withSseKms, peers }: Comparison, y: number, largest: number): string[] => [
   text(MARGIN, y, workload),
-  ...FIGURES.map(([metric, x]) =>
-    text(x, y, `${formatFigure(medianOf(metric, ours))} ${metric.unitOf(ours[0])}`, RIGHT),
-  ),
+  ...FIGURES.map(([metric, x]) => drawFigure(metric, ours, x, y)),
   ...peers.flatMap((peer, column) => drawBar(ours, peer, axisX(column), y, largest)),
+  ...(withSseKms ? [drawFigure(throughput, withSseKms, SSE_KMS_X, y)] : []),
 ];
 
 /** The chart has its own white background, so that it is readable on light and on dark pages. */
@@ -81,7 +86,7 @@ export function renderChart(results: Results): string {
   );
   const elements: string[] = [];
   let y = MARGIN + 10;
-  for (const group of Map.groupBy(rows, ({ peers }) => peers.map(([{ server }]) => server).join()).values()) {
+  for (const group of Map.groupBy(rows, ({ pairing }) => pairing).values()) {
     for (const [index, row] of group.entries()) {
       if (index === 0) elements.push(...drawHeader(row, y));
       y += LINE_HEIGHT;
@@ -90,8 +95,8 @@ export function renderChart(results: Results): string {
     y += LINE_HEIGHT + 12;
   }
   const notes = [
-    'The bars compare throughput on a logarithmic scale. “Level” means that neither server was clearly faster in every run.',
-    `Medians of ${results.runs} runs, on ${results.machine.cores} cores shared with the load generator. Vault and local-kms ran without TLS.`,
+    'The figures are Lockholm’s. The bars compare throughput on a logarithmic scale. “Level” means that neither server was clearly faster in every run.',
+    `Medians of ${results.runs} runs, on ${results.machine.cores} cores shared with the load generator. Vault, local-kms and the test server ran without TLS.`,
   ];
   const height = y + notes.length * LINE_HEIGHT - 6;
   return [

@@ -2,6 +2,7 @@ import { assertDefined } from '../../src/base/ids.ts';
 import { runToEnd } from '../harness/child.ts';
 import { cpuSeconds } from '../harness/cpu.ts';
 import { quantile } from '../harness/results.ts';
+import { mibReadFromDisks } from './page-cache.ts';
 import type { Sample } from './results.ts';
 import type { PreparedLoad } from './send.ts';
 import type { MeasuredServer } from './servers.ts';
@@ -25,15 +26,17 @@ export async function measureLoad(
 
   const cpu = () => assertDefined(cpuSeconds(server.pid), 'the CPU time');
   const cpuBefore = cpu();
+  const readBefore = mibReadFromDisks();
   const began = performance.now();
   const latencies = await load();
   const answered = performance.now();
+  const diskMib = Math.round(mibReadFromDisks() - readBefore);
   await server.waitForBackup?.();
   return {
     workload: workload.title,
     server: server.name,
     requests: latencies.length,
-    ...(workload.mibPerRequest && { mib: latencies.length * workload.mibPerRequest }),
+    ...(workload.mibPerRequest && { mib: latencies.length * workload.mibPerRequest, diskMib }),
     seconds: round((answered - began) / 1000),
     backupSeconds: round((performance.now() - answered) / 1000),
     cpuSeconds: round(cpu() - cpuBefore),

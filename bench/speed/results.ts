@@ -2,10 +2,33 @@
 import { assertDefined } from '../../src/base/ids.ts';
 import { median, type Report } from '../harness/results.ts';
 
+/** A server from `lockholm init`. It stores objects with SSE-S3, as the other object stores do. */
 export const PRODUCTION = 'Lockholm';
+/** The same server, when it stores objects with SSE-KMS. */
+export const WITH_SSE_KMS = 'Lockholm, SSE-KMS';
 export const WITHOUT_BACKUP = 'Lockholm, no backup';
+/** A server from `serve --dev --data :memory:`. */
+export const DEVELOPMENT = 'Lockholm, test server';
 
-export const isLockholm = (server: string): boolean => server === PRODUCTION || server === WITHOUT_BACKUP;
+/** A configuration of Lockholm, and the servers that do the same job. */
+export interface Pairing {
+  readonly title: string;
+  readonly ours: string;
+  readonly peers: readonly string[];
+}
+
+const PAIRINGS: readonly Pairing[] = [
+  { title: 'KMS, production server', ours: PRODUCTION, peers: ['Vault'] },
+  { title: 'KMS, test server', ours: DEVELOPMENT, peers: ['local-kms'] },
+  { title: 'S3 with SSE-S3', ours: PRODUCTION, peers: ['MinIO', 'SeaweedFS'] },
+];
+
+export interface WarmUp {
+  /** The number of steps. A step is one second of small requests, or one large file. */
+  readonly steps: number;
+  /** False if the warm-up reached its limit before the rate was steady. */
+  readonly isSteady: boolean;
+}
 
 /** One workload on one server in one run. */
 export interface Sample {
@@ -14,6 +37,9 @@ export interface Sample {
   readonly requests: number;
   /** The data that the requests transferred, if the workload is measured in MiB instead of requests. */
   readonly mib?: number;
+  /** The data that the machine read from its disks until the last response. Present with `mib`. */
+  readonly diskMib?: number;
+  readonly warmUp?: WarmUp;
   /** The time until the last response. */
   readonly seconds: number;
   /** The time from the last response until the backup had everything. */
@@ -86,18 +112,27 @@ export const medianOf = (metric: Metric, series: Series): number => median(serie
 export const formatFigure = (value: number): string =>
   value.toLocaleString('en-US', { minimumSignificantDigits: 2, maximumSignificantDigits: 2 });
 
-/** One workload on Lockholm's production configuration, and on the other servers. */
+/** One workload on a configuration of Lockholm, and on its peers. */
 export interface Comparison {
+  readonly pairing: Pairing;
   readonly workload: string;
   readonly ours: Series;
+  /** The same workload with SSE-KMS instead of SSE-S3, if the workload uses objects. */
+  readonly withSseKms: Series | undefined;
   readonly peers: readonly Series[];
 }
 
+/** Returns the comparisons, ordered by pairing and then by workload. */
 export const comparisonsOf = (results: Results): Comparison[] =>
-  seriesByWorkload(results).flatMap(([workload, all]) => {
-    const ours = all.find(([{ server }]) => server === PRODUCTION);
-    return ours ? { workload, ours, peers: all.filter(([{ server }]) => !isLockholm(server)) } : [];
-  });
+  PAIRINGS.flatMap((pairing) =>
+    seriesByWorkload(results).flatMap(([workload, all]) => {
+      const seriesOf = (name: string) => all.find(([{ server }]) => server === name);
+      const ours = seriesOf(pairing.ours);
+      const peers = all.filter(([{ server }]) => pairing.peers.includes(server));
+      if (ours === undefined || peers.length === 0) return [];
+      return { pairing, workload, ours, withSseKms: seriesOf(WITH_SSE_KMS), peers };
+    }),
+  );
 
 /**
  * Divides our figure by a peer's in each run. Returns the median of those ratios, and their formatted range.

@@ -5,18 +5,20 @@
  * An upload has an unsigned `aws-chunked` body with a CRC32 trailer. A large file is uploaded in parts and
  * downloaded in ranges. Every upload gets a new key, so that a backup has to copy every object.
  */
+import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { assertDefined } from '../../src/base/ids.ts';
 import { MIB } from '../../src/base/lru-cache.ts';
 import { BUCKET } from '../harness/deployment.ts';
 import { type Message, send, type Target, textOf, wireHead } from '../harness/requests.ts';
-import { cycle, during, type PreparedLoad, prepareLoad, type Request, sendAll } from './send.ts';
+import { cycle, type PreparedLoad, prepareLoad, type Request, sendAll } from './send.ts';
 
 /** The defaults of `max_concurrent_requests` and `multipart_chunksize` in the AWS CLI. */
-const IN_FLIGHT = 10;
+export const IN_FLIGHT = 10;
 export const PART_MIB = 8;
 
+const ENCRYPTION = 'x-amz-server-side-encryption';
 const PARTS_PER_FILE = 16;
 export const FILE_MIB = PARTS_PER_FILE * PART_MIB;
 const SMALL_BYTES = 4096;
@@ -50,6 +52,15 @@ const message = (method: string, path: string, headers: Message['headers'] = {})
   headers,
 });
 
+/** Returns a load that transfers the files one after another. */
+const transferEach =
+  (paths: readonly string[], transfer: (path: string) => Promise<number[]>): PreparedLoad =>
+  async () => {
+    const latencies: number[] = [];
+    for (const path of paths) latencies.push(...(await transfer(path)));
+    return latencies;
+  };
+
 /** Each download load reads the objects that the corresponding upload loads have written. */
 export class S3Client {
   readonly #target: Target;
@@ -57,13 +68,13 @@ export class S3Client {
   readonly #smallObjects: string[] = [];
   readonly #largeObjects: string[] = [];
 
-  /** `encryption` has the headers that request encryption, if the bucket does not encrypt by default. */
+  /** `encryption` has the headers that request encryption. Without them, the bucket must use SSE-KMS. */
   constructor(target: Target, encryption: Message['headers'] = {}) {
     this.#target = target;
     this.#encryption = encryption;
   }
 
-  async uploadSmall(seconds: number, inFlight = IN_FLIGHT): Promise<PreparedLoad> {
+  async uploadSmall(seconds: number, inFlight: number): Promise<PreparedLoad> {
     const requests: Request[] = [];
     while (requests.length < seconds * SIGNED_PER_SECOND) {
       const path = newPath();
@@ -74,27 +85,19 @@ export class S3Client {
     return prepareLoad(this.#target, inFlight, seconds, requests);
   }
 
-  async downloadSmall(seconds: number, inFlight = IN_FLIGHT): Promise<PreparedLoad> {
+  async downloadSmall(seconds: number, inFlight: number): Promise<PreparedLoad> {
     const paths = this.#smallObjects.slice(-SMALL_OBJECTS_TO_READ);
     const requests = await Promise.all(paths.map((path) => this.#get(path, SMALL_BYTES)));
     return prepareLoad(this.#target, inFlight, seconds, cycle(requests));
   }
 
-  uploadLarge(seconds: number): PreparedLoad {
-    return async () => {
-      const latencies: number[] = [];
-      for (const _ of during(seconds, cycle([0]))) latencies.push(...(await this.uploadFile(newPath())));
-      return latencies;
-    };
+  uploadLarge(files: number): PreparedLoad {
+    return transferEach(Array.from({ length: files }, newPath), (path) => this.uploadFile(path));
   }
 
-  downloadLarge(seconds: number): PreparedLoad {
-    return async () => {
-      const latencies: number[] = [];
-      for (const path of during(seconds, cycle(this.#largeObjects)))
-        latencies.push(...(await this.downloadFile(path)));
-      return latencies;
-    };
+  /** Downloads each of the files that were uploaded last, once. */
+  downloadLarge(files: number): PreparedLoad {
+    return transferEach(this.#largeObjects.slice(-files), (path) => this.downloadFile(path));
   }
 
   /** Uploads a file of `FILE_MIB`. Resolves with the latency of each part in milliseconds. */
@@ -128,7 +131,8 @@ export class S3Client {
   /** Downloads a file that `uploadFile` has written. Resolves with the latency of each range. */
   async downloadFile(path: string): Promise<number[]> {
     const { headers } = (await send(this.#target, message('HEAD', path))).resume();
-    assertDefined(headers['x-amz-server-side-encryption'], 'the encryption of the object');
+    const encryption = assertDefined(headers[ENCRYPTION], 'the encryption of the object');
+    assert.equal(encryption, this.#encryption[ENCRYPTION] ?? 'aws:kms');
     const etag = assertDefined(headers.etag, 'the ETag');
     const { bytes } = partBody;
     const requests = await Promise.all(

@@ -92,15 +92,6 @@ export async function prepareLoad(
   };
 }
 
-/** Yields the items until they run out or `seconds` have passed since the first one. */
-export function* during<Item>(seconds: number, items: Iterable<Item>): Generator<Item> {
-  const deadline = performance.now() + 1000 * seconds;
-  for (const item of items) {
-    yield item;
-    if (performance.now() > deadline) return;
-  }
-}
-
 /** Yields the items of a non-empty list round-robin, without end. */
 export function* cycle<Item>(items: readonly Item[]): Generator<Item> {
   for (;;) yield* items;

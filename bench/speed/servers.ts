@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { assertDefined } from '../../src/base/ids.ts';
 import { lockholmMain } from '../../test/support/environment.ts';
 import { localKms } from '../contenders/local-kms.ts';
+import { lockholmForTests } from '../contenders/lockholm.ts';
 import { prepareSigning, prepareTransit, vault } from '../contenders/vault.ts';
 import { otherBucket, SSE_S3_HEADERS } from '../groups/s3.ts';
 import { minioWithTls, seaweedFsWithTls } from '../groups/s3-tls.ts';
@@ -13,11 +14,11 @@ import { BUCKET, deploy, type Storage } from '../harness/deployment.ts';
 import { call, s3Message, send, type Target } from '../harness/requests.ts';
 import { logProgress, Workbench } from '../harness/workbench.ts';
 import { encryptsWith, makeKey, PLAINTEXT_BYTES, signedRequests } from '../harness/workload.ts';
-import { PRODUCTION, WITHOUT_BACKUP } from './results.ts';
+import { DEVELOPMENT, PRODUCTION, WITH_SSE_KMS, WITHOUT_BACKUP } from './results.ts';
 import { S3Client } from './s3-client.ts';
 import { type Address, cycle, type PreparedLoad, prepareLoad } from './send.ts';
 
-type KeyOperation = 'Encrypt' | 'Sign' | 'Verify';
+export type KeyOperation = 'Encrypt' | 'Sign' | 'Verify';
 type KeyLoad = (operation: KeyOperation, connections: number, seconds: number) => Promise<PreparedLoad>;
 
 export interface MeasuredServer {
@@ -29,10 +30,11 @@ export interface MeasuredServer {
   readonly waitForBackup?: () => Promise<void>;
 }
 
-export type ObjectStore = MeasuredServer & { readonly s3: S3Client };
-
-/** `kms` and `s3` send their requests as an application's role. */
-export type LockholmServer = Required<MeasuredServer> & { readonly kmsAsRoot: KeyLoad };
+export interface LockholmServer extends Required<MeasuredServer> {
+  /** The application's role, as which `kms` and `s3` send their requests. `s3` uses SSE-KMS. */
+  readonly role: Target;
+  readonly kmsAsRoot: KeyLoad;
+}
 
 /** Stands for the SHA-256 digest of a message. */
 const DIGEST = randomBytes(32).toString('base64');
@@ -82,7 +84,8 @@ export async function startLockholm(
   logProgress(`${name}: a server from lockholm init`);
   const { pid, root, role, waitForBackup } = await deploy(closing, program, storage);
   const kms = await prepareKms(root, role);
-  return { name, pid, kms, kmsAsRoot: await prepareKms(root, root), s3: new S3Client(role), waitForBackup };
+  const kmsAsRoot = await prepareKms(root, root);
+  return { name, pid, role, kms, kmsAsRoot, s3: new S3Client(role), waitForBackup };
 }
 
 async function startVault(closing: AsyncDisposableStack): Promise<MeasuredServer> {
@@ -92,30 +95,50 @@ async function startVault(closing: AsyncDisposableStack): Promise<MeasuredServer
   return { name: 'Vault', pid: server.pid, kms: keyLoad(server, async (operation) => [requests[operation]]) };
 }
 
-async function startLocalKms(closing: AsyncDisposableStack): Promise<MeasuredServer> {
-  const { pid, port, folder } = await openWorkbench(closing).start(localKms);
-  const target = { port, credentials: assertDefined(localKms.credentials, 'credentials')(folder) };
-  return { name: 'local-kms', pid, kms: await prepareKms(target, target) };
-}
-
-export async function startObjectStore(
+/** Starts a server of the KMS API that is meant for tests. It has no TLS, and one caller. */
+async function startTestServer(
   closing: AsyncDisposableStack,
   name: string,
   contender: Contender,
-): Promise<ObjectStore> {
+): Promise<MeasuredServer> {
+  const { pid, port, folder } = await openWorkbench(closing).start(contender);
+  const target = { port, credentials: assertDefined(contender.credentials, 'credentials')(folder) };
+  return { name, pid, kms: await prepareKms(target, target) };
+}
+
+/** SeaweedFS sometimes stays busy after its start, and `otherBucket` then rejects it. */
+const START_ATTEMPTS = 3;
+
+async function startObjectStore(
+  closing: AsyncDisposableStack,
+  name: string,
+  contender: Contender,
+): Promise<MeasuredServer> {
   const bench = openWorkbench(closing);
-  const bucket = await otherBucket(contender, bench);
-  if (bucket === undefined) throw new Error(`${name} did not start: ${bench.skipped[contender.name]}`);
-  (await send(bucket.target, s3Message('PUT', `/${BUCKET}`))).resume();
-  return { name, pid: bucket.pid, s3: new S3Client(bucket.target, SSE_S3_HEADERS) };
+  for (let attempt = 1; attempt <= START_ATTEMPTS; attempt++) {
+    const bucket = await otherBucket(contender, bench);
+    if (bucket !== undefined) {
+      (await send(bucket.target, s3Message('PUT', `/${BUCKET}`))).resume();
+      return { name, pid: bucket.pid, s3: new S3Client(bucket.target, SSE_S3_HEADERS) };
+    }
+    await bench.close();
+  }
+  throw new Error(`${name} did not start: ${bench.skipped[contender.name]}`);
 }
 
 /** Starts all servers that the speed benchmark compares. */
-export const startServers = async (closing: AsyncDisposableStack): Promise<MeasuredServer[]> => [
-  await startLockholm(closing, PRODUCTION, lockholmMain, { backup: 'directory' }),
-  await startLockholm(closing, WITHOUT_BACKUP, lockholmMain, { backup: 'none' }),
-  await startVault(closing),
-  await startLocalKms(closing),
-  await startObjectStore(closing, 'MinIO', minioWithTls),
-  await startObjectStore(closing, 'SeaweedFS', seaweedFsWithTls),
-];
+export async function startServers(closing: AsyncDisposableStack): Promise<MeasuredServer[]> {
+  const production = await startLockholm(closing, PRODUCTION, lockholmMain, { backup: 'directory' });
+  const noBackup = await startLockholm(closing, WITHOUT_BACKUP, lockholmMain, { backup: 'none' });
+  const { pid, waitForBackup } = production;
+  return [
+    { ...production, s3: new S3Client(production.role, SSE_S3_HEADERS) },
+    { name: WITH_SSE_KMS, pid, waitForBackup, s3: production.s3 },
+    { name: WITHOUT_BACKUP, pid: noBackup.pid, s3: new S3Client(noBackup.role, SSE_S3_HEADERS) },
+    await startVault(closing),
+    await startTestServer(closing, DEVELOPMENT, lockholmForTests),
+    await startTestServer(closing, 'local-kms', localKms),
+    await startObjectStore(closing, 'MinIO', minioWithTls),
+    await startObjectStore(closing, 'SeaweedFS', seaweedFsWithTls),
+  ];
+}

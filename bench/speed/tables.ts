@@ -11,6 +11,7 @@ import {
   type Metric,
   medianLatency,
   medianOf,
+  PRODUCTION,
   p99Latency,
   type Results,
   type Series,
@@ -26,11 +27,11 @@ export const renderTable = (headings: readonly string[], rows: readonly (readonl
 const medianCell = (metric: Metric, series: Series): string =>
   `${formatFigure(medianOf(metric, series))} ${metric.unitOf(series[0])}`;
 
-function rangeCell(metric: Metric, series: Series): string {
-  const values = series.map(metric.measure);
-  const ends = new Set([Math.min(...values), Math.max(...values)].map(formatFigure));
-  return `${[...ends].join('–')} ${metric.unitOf(series[0])}`;
-}
+const formatRange = (values: readonly number[], format: (value: number) => string): string =>
+  [...new Set([Math.min(...values), Math.max(...values)].map(format))].join('–');
+
+const rangeCell = (metric: Metric, series: Series): string =>
+  `${formatRange(series.map(metric.measure), formatFigure)} ${metric.unitOf(series[0])}`;
 
 /** Formats our CPU time divided by a peer's, with the range of the runs. */
 export function ratioCell(ours: Series, peer: Series): string {
@@ -38,15 +39,28 @@ export function ratioCell(ours: Series, peer: Series): string {
   return `${isLevel ? 'level with' : `${formatFigure(ratio)} ×`} ${peer[0].server} (${range})`;
 }
 
-/** The medians of the production configuration, and its CPU time relative to each peer. */
+/** Lockholm's medians, and its CPU time relative to each peer. */
 function renderSummary(results: Results): string {
   const metrics = [throughput, p99Latency, cpuTime];
-  const rows = comparisonsOf(results).map(({ workload, ours, peers }) => [
-    workload,
-    ...metrics.map((metric) => medianCell(metric, ours)),
-    peers.map((peer) => ratioCell(ours, peer)).join(', '),
-  ]);
-  return renderTable(['Workload', ...metrics.map(({ title }) => title), 'Relative CPU time'], rows);
+  const rows = comparisonsOf(results).flatMap(({ workload, ours, withSseKms, peers }) =>
+    (withSseKms ? [ours, withSseKms] : [ours]).map((series) => [
+      workload,
+      series[0].server,
+      ...metrics.map((metric) => medianCell(metric, series)),
+      peers.map((peer) => ratioCell(series, peer)).join(', '),
+    ]),
+  );
+  return renderTable(['Workload', 'Server', ...metrics.map(({ title }) => title), 'Relative CPU time'], rows);
+}
+
+/** Formats the range of the warm-ups' steps. An asterisk marks a rate that did not become steady. */
+function warmUpCell(series: Series): string {
+  const warmUps = series.flatMap(({ warmUp }) => warmUp ?? []);
+  const range = formatRange(
+    warmUps.map(({ steps }) => steps),
+    String,
+  );
+  return warmUps.every(({ isSteady }) => isSteady) ? range : `${range}\\*`;
 }
 
 /** The range of every figure over the runs. */
@@ -57,18 +71,21 @@ function renderRanges(results: Results): string {
       index === 0 ? workload : '',
       series[0].server,
       ...metrics.map((metric) => rangeCell(metric, series)),
+      warmUpCell(series),
     ]),
   );
-  return renderTable(['Workload', 'Server', ...metrics.map(({ title }) => title)], rows);
+  return renderTable(['Workload', 'Server', ...metrics.map(({ title }) => title), 'Warm-up steps'], rows);
 }
 
-/** The table of the sizing guide. */
+/** The table of the sizing guide: the production server, with SSE-KMS for objects. */
 function renderCeilings(results: Results): string {
   const metrics = [throughput, backedUpThroughput];
-  const rows = comparisonsOf(results).map(({ workload, ours }) => [
-    workload,
-    ...metrics.map((metric) => medianCell(metric, ours)),
-  ]);
+  const rows = comparisonsOf(results)
+    .filter(({ pairing }) => pairing.ours === PRODUCTION)
+    .map(({ workload, ours, withSseKms }) => [
+      workload,
+      ...metrics.map((metric) => medianCell(metric, withSseKms ?? ours)),
+    ]);
   return renderTable(['Workload', ...metrics.map(({ title }) => title)], rows);
 }
 

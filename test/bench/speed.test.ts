@@ -5,6 +5,7 @@ import { projectPath } from '../../bench/harness/paths.ts';
 import { renderChart } from '../../bench/speed/chart.ts';
 import type { Results, Sample, Series } from '../../bench/speed/results.ts';
 import { ratioCell, renderPages } from '../../bench/speed/tables.ts';
+import { warmUpUntilSteady } from '../../bench/speed/warm-up.ts';
 
 const read = (path: string): string => readFileSync(projectPath(path), 'utf8');
 
@@ -25,4 +26,15 @@ test('a ratio shows the range of its runs, and is called level if that range inc
   assert.equal(ratioCell(ours(1.3, 2.4, 8), vault), '1.3 × Vault (1.2–2.0)');
   assert.equal(ratioCell(ours(0.87, 1.6, 7), vault), 'level with Vault (0.80–1.8)');
   assert.equal(ratioCell(ours(1.04, 2.4, 8), vault), 'level with Vault (1.0–2.0)');
+});
+
+test('a warm-up lasts until the rate is steady, and says if it never was', async () => {
+  const warmUp = (rateAt: (step: number) => number) => {
+    let step = 0;
+    return warmUpUntilSteady(async () => rateAt(++step));
+  };
+  assert.deepEqual(await warmUp(() => 100), { steps: 6, isSteady: true });
+  assert.deepEqual(await warmUp((step) => 100 * Math.min(step, 8)), { steps: 12, isSteady: true });
+  assert.deepEqual(await warmUp((step) => 100 * step), { steps: 20, isSteady: false });
+  assert.deepEqual(await warmUp((step) => 100 / step), { steps: 20, isSteady: false });
 });
