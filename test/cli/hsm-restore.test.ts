@@ -18,6 +18,7 @@ import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
 import { tenantMachineId } from '../../src/keys/hsm-host/tenant-machine-id.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { developmentSample } from '../support/development-hosts.ts';
+import { printedCommand } from '../support/printed-commands.ts';
 import { replaceBuiltin } from '../support/replace-builtin.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
@@ -135,6 +136,24 @@ test('the secrets of another cluster are used once the user has paired them with
   assertRefused(await unlock('vault'), /does not have the secrets of/, 2);
 });
 
+test('connect takes the password from another cluster’s secrets only once the user has paired them', async (t) => {
+  const { run, answers, write, writeSecrets } = setUp(t, { Hsms: [{ ...survivor, EniIp: '127.0.0.1:1' }] });
+  const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
+  answers.DescribeCustomKeyStores = { CustomKeyStores: [{ ...store, ConnectionState: 'DISCONNECTED' }] };
+  answers.CreateHsm = {};
+  await run('key-store', 'unlock', 'vault', '--secrets', 'secrets');
+  writeSecrets({ clusterId: 'cluster-33333333333' });
+  write('plain', vectors.password);
+  const connect = (file = `secrets/${SECRETS_FILE}`) =>
+    run('key-store', 'connect', 'vault', '--password-file', file);
+  const triesToLogIn = /127\.0\.0\.1:1/;
+  assertRefused(await connect('plain'), triesToLogIn);
+  const refusal = await connect();
+  assertRefused(refusal, /has the secrets of cluster-33333333333/, 2);
+  await run(...printedCommand(refusal.stderr, 'unlock').split(' ').slice(1));
+  assertRefused(await connect(), triesToLogIn);
+});
+
 test('the folder of secrets of a development version is refused', async (t) => {
   const { restore, replaceMachine, write, removeSecret } = setUp(t, {}, [machine]);
   removeSecret(SECRETS_FILE);
@@ -190,6 +209,13 @@ test('a restore names the keys whose deletion could still be cancelled, before i
   const opened = await run('replace');
   assert.match(opened.stdout + opened.stderr, /scheduled for deletion: saved, new\./);
 
+  answers.GetHsmImage = {
+    ...report,
+    PendingDeletion: { ...report.PendingDeletion, HsmMissingKeyIds: ['saved'] },
+  };
+  const drilled = await run('key-store', 'drill', ClusterId, '--secrets', 'secrets');
+  assert.match(drilled.stdout, /scheduled for deletion: new\..*HSMs lack .*for deletion: saved\./s);
+
   const halted = { ...survivor, HsmId: 'hsm-b', State: 'DEGRADED', StateCode: 'HALTED' } as const;
   const kept = setUp(t, { Hsms: [survivor, halted] });
   const PendingDeletion = { ...report.PendingDeletion, HsmMissingKeyIds: ['new'] };
@@ -213,7 +239,7 @@ test('a backup from a folder does not overwrite a file that may have further KMS
 });
 
 test('if a related cluster has a missing key, a backup that may have it too is offered', async (t) => {
-  const { restore, answers, image } = setUp(t);
+  const { restore, run, answers, image } = setUp(t);
   const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
   answers.DescribeCustomKeyStores = { CustomKeyStores: [store] };
   answers.GetHsmImage = {
@@ -225,6 +251,9 @@ test('if a related cluster has a missing key, a backup that may have it too is o
     HsmMissingKeyIds: ['key'],
   };
   assertRefused(await restore(), /key-store restore vault --backup backup-22222222222.*key delete/s);
+  assertRefused(await restore('--backup', image.BackupId), /lockholm init .*--restore/);
+  const { stderr } = await run('replace');
+  assert.match(stderr, /restored from backup-22222222222.*related cluster cluster-33333333333 has.*--yes/s);
 });
 
 test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {

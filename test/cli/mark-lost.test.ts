@@ -52,6 +52,26 @@ for (const [what, changes, loss] of [
     assert.match((await withCluster(t, changes).run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, loss);
   });
 
+test('marking an HSM as lost names the keys whose deletion could still be cancelled', async (t) => {
+  const report = {
+    KeyIds: [],
+    NewerKeyIds: [],
+    HsmMissingKeyIds: [],
+    CompleteHsmIds: ['hsm-other'],
+    PendingDeletion: { KeyIds: ['saved', 'new'], NewerKeyIds: ['new'], HsmMissingKeyIds: ['new'] },
+  };
+  const Image = { BackupId: 'backup-a', Created: 0, Target: 'server', Part: Buffer.alloc(0), MissingKeys: 0 };
+  for (const [changes, answer] of [
+    [{}, report],
+    [{}, { ...report, Image }],
+    [withOther('ACTIVE'), { ...report, Image }],
+  ] as const) {
+    const { run, answers } = withCluster(t, changes);
+    answers.GetHsmImage = answer;
+    assert.match((await run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, /for deletion: new\./);
+  }
+});
+
 test('an HSM can be given up although the backup cannot be read', async (t) => {
   const { run, answers, calls } = withCluster(t);
   answers.GetHsmImage = new ApiFailure(400, 'ConflictException');

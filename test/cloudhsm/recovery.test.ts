@@ -138,7 +138,7 @@ test('a new HSM needs a source of keys, and must be within the limit of its acco
 });
 
 /** Returns MarkHsmHostLost for a server on which each of the accounts has HSMs on a lost and a live host. */
-function hostLossFor(...accounts: readonly string[]) {
+function hostLossFor(accounts: readonly string[], keyStores: object = noStores) {
   const ids = ['lost', 'alive'];
   const clusters = accounts.map((account) => ({
     value: {
@@ -152,23 +152,32 @@ function hostLossFor(...accounts: readonly string[]) {
   return markHsmHostLost({
     clusters: { everywhere: () => clusters },
     host: { remote: [{ machineId: 'alive' }], markedLost: new Set(), state: () => undefined },
-    keyStores: noStores,
+    keyStores,
     images: { newestOf: () => undefined },
     machines: { load: async () => undefined },
   } as never);
 }
 
 test('only an unreachable host can be marked as lost, and a cluster with another keeps its keys', async () => {
-  const operation = hostLossFor('000000000000');
+  const operation = hostLossFor(['000000000000']);
   const markLost = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
   for (const name of ['alive', 'unknown'])
     await assert.rejects(markLost(name), { code: 'NotFoundException' });
   assert.match(JSON.stringify(await markLost('lost')), /keeps HSMs on other machines/);
 });
 
+test('the loss of a host mentions the keys whose deletion could still be cancelled', async () => {
+  const operation = hostLossFor(['000000000000'], {
+    all: async () => [{ value: { clusterId: cluster.id } }],
+    keys: { neededBy: async () => ({ keys: [], isPartial: false, pending: [{ id: 'key', handle: 1 }] }) },
+  });
+  const { Effects } = await operation.run({ Host: 'lost', DryRun: true }, newCall(), null);
+  assert.match(String(Effects), /may lose KMS keys that are scheduled for deletion/);
+});
+
 test('the tenants of a lost host get its event and its approval, which name none of them', async () => {
   const accounts = ['111111111111', '222222222222'];
-  const operation = hostLossFor(...accounts);
+  const operation = hostLossFor(accounts);
   assert.ok(operation.approval !== 'none');
   const described = await operation.approval?.describe({ Host: 'lost' });
   const call = newCall({ commit: async () => undefined });

@@ -30,6 +30,15 @@ export const namedKeys = (ids: readonly string[]): string =>
   (ids.length > NAMED_KEYS ? ` and ${ids.length - NAMED_KEYS} more` : '');
 
 /**
+ * Names the keys that are scheduled for deletion, after a space, or returns '' if there are none. `lacks`
+ * begins the sentence.
+ */
+export const pendingText = (lacks: string, keys: readonly string[] = []): string =>
+  keys.length === 0
+    ? ''
+    : ` ${lacks} these KMS keys, which are scheduled for deletion: ${namedKeys(keys)}. If you still need one, cancel its deletion first, and run this command again.`;
+
+/**
  * Describes which KMS keys a backup has. For a key in the hardware HSM `device`, the backup has only a
  * record, which the HSMs need in order to use the key.
  */

@@ -14,6 +14,7 @@ import { commandLine } from '../client/command-line.ts';
 import { allPages, poll, showStep, type TaskOptions } from '../client/task.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
+import { readSecretsFile } from '../terminal/secrets-file.ts';
 import {
   ADMIN,
   anchorPath,
@@ -127,12 +128,32 @@ export function adminSessions(
   let who: Credentials | undefined;
   return async (work) => {
     const profile = await requireProfile(clusterId);
+    if (options.passwordFile !== undefined) requireOwnSecrets(options.passwordFile, profile, api);
     const selection = await selectHsms(api, profile, data);
     const passwordFile =
       options.passwordFile ?? (user === ADMIN ? savedPassword(profile, api, name) : undefined);
     who ??= await credentials({ ...selection, user, ...(passwordFile !== undefined && { passwordFile }) });
     return withSession(selection, who, work);
   };
+}
+
+/**
+ * Throws a Failure if `file` is the secrets file of another cluster, unless the user has paired the two. A
+ * cluster from a backup has the same password, and a hostile server could name it to have it connected to KMS.
+ */
+function requireOwnSecrets(
+  file: string,
+  { clusterId, sourceClusterId }: ClusterProfile,
+  api: ApiClient,
+): void {
+  const named = readSecretsFile(file)?.clusterId;
+  if (named === undefined || named === clusterId || named === sourceClusterId) return;
+  throw new Failure(
+    `${file} has the secrets of ${named}, but the server names ${clusterId} as the key store’s cluster.\n` +
+      `If you created that cluster from a backup of ${named}, and gave it to the store, run this first:\n` +
+      `  ${commandLine(api.target, 'key-store', 'unlock', clusterId, '--secrets', file)}`,
+    EXIT_USAGE,
+  );
 }
 
 /**

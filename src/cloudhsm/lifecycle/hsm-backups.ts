@@ -41,7 +41,7 @@ export interface LocatedBackup extends ComparedBackup {
     // `header` is empty if the host cannot check its files.
     | { readonly kind: 'machine'; readonly zone: string; readonly header: Uint8Array }
     | { readonly kind: 'unreachable' };
-  /** The better backup that `chooseBackup` has passed over, because it cannot be reached. */
+  /** The better backup that `chooseBackup` has passed over, because it cannot be read. */
   readonly passedOver?: ComparedBackup | undefined;
 }
 
@@ -133,9 +133,18 @@ export async function chooseBackup(
   needed: NeededKeys,
   parts: CloudHsm,
 ): Promise<LocatedBackup | undefined> {
+  // `locateBackups` omits the best backup if its file is missing or damaged, so note it beforehand.
+  let best: ComparedBackup | undefined;
+  async function* ranked() {
+    for await (const backup of rankBackups(backups, needed, parts)) {
+      best ??= backup;
+      yield backup;
+    }
+  }
   let unreachable: LocatedBackup | undefined;
-  for await (const backup of locateBackups(cluster, rankBackups(backups, needed, parts), parts)) {
-    if (backup.place.kind !== 'unreachable') return { ...backup, passedOver: unreachable };
+  for await (const backup of locateBackups(cluster, ranked(), parts)) {
+    if (backup.place.kind !== 'unreachable')
+      return { ...backup, passedOver: unreachable ?? (best?.id === backup.id ? undefined : best) };
     unreachable ??= backup;
   }
   return unreachable;

@@ -120,8 +120,8 @@ async function bootstrapOf(
 
 /**
  * Returns the newest backup that has every key which KMS needs, or else the newest backup if that is not
- * checked. In any other case a key could be left behind, so the owner must choose, and this throws
- * CloudHsmInvalidRequestException.
+ * checked. In any other case, or if that backup cannot be read, a key could be left behind. The owner must
+ * then choose, and this throws CloudHsmInvalidRequestException.
  */
 async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promise<HsmBackup> {
   const { id, region } = cluster;
@@ -132,14 +132,14 @@ async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promi
     throw invalidRequest(
       `The cluster ${id} has neither an HSM with its keys nor an intact backup. To recover a backup that was deleted in the last ${PENDING_DAYS} days, run aws cloudhsmv2 restore-backup.`,
     );
-  if (parts.images.isUnread || backup.passedOver !== undefined)
-    throw invalidRequest(
-      `A newer backup of ${id} may exist that cannot be read now. To restore an earlier one: ${restoreCommand(id, region)}`,
-    );
   const isComplete = backup.missing?.length === 0;
   if (!isComplete && (backup.missing !== undefined || backup.id !== backups[0]?.id))
     throw invalidRequest(
       `No backup of ${id} that can be reached is known to have every KMS key. To choose one: ${restoreCommand(id, region)}`,
+    );
+  if (parts.images.isUnread || backup.passedOver !== undefined)
+    throw invalidRequest(
+      `A newer backup of ${id} may exist that cannot be read now. To restore an earlier one: ${restoreCommand(id, region)}`,
     );
   if (backup.place.kind === 'image' && !isSentByServer(backup.place.image))
     throw invalidRequest(

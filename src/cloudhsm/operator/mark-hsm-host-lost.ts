@@ -2,6 +2,7 @@
 
 import { flag, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
+import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { CloudHsm } from '../dependencies.ts';
@@ -112,16 +113,21 @@ async function describeOutcome(
   parts: Parts,
 ): Promise<string> {
   const { needed, list, missing } = await compareHsms(cluster, parts);
+  const pendingCaveat = (remaining: KeyList | undefined): string =>
+    findMissing({ keys: needed.pending ?? [], isPartial: false }, remaining)?.length === 0
+      ? ''
+      : ', but may lose KMS keys that are scheduled for deletion';
   if (lost.length < cluster.hsms.length && missing.length === 0)
     return list === undefined
-      ? 'keeps HSMs on other machines, whose keys could not be checked'
-      : 'keeps its KMS keys on other machines';
+      ? `keeps HSMs on other machines, whose keys could not be checked${pendingCaveat(list)}`
+      : `keeps its KMS keys on other machines${pendingCaveat(list)}`;
   const image = parts.images.newestOf(cluster.id);
   if (image === undefined) return 'loses every key that is in no copy of the folder hsm-backups';
-  const lacked = findMissing(needed, await parts.lists.read(ownerOf(cluster), image.content));
+  const saved = await parts.lists.read(ownerOf(cluster), image.content);
+  const lacked = findMissing(needed, saved);
   if (lacked === undefined)
     return "can be restored from the server's backup, whose keys could not be checked";
   return lacked.length === 0
-    ? "keeps its KMS keys in the server's backup, which its tenant can restore"
+    ? `keeps its KMS keys in the server's backup, which its tenant can restore${pendingCaveat(saved)}`
     : "LOSES KMS keys that the server's backup lacks, unless a copy of the folder hsm-backups has them";
 }

@@ -37,6 +37,15 @@ async function prune(site: Site): Promise<void> {
   assert.equal(code, 0, output);
 }
 
+/** Makes a backup, flips a bit in its file, and returns its id. */
+async function makeDamagedBackup(site: Site): Promise<string> {
+  const id = await site.backUp();
+  const path = join(site.backupsFolder, id);
+  const bytes = readFileSync(path);
+  writeFileSync(path, bytes.with(-1, (bytes.at(-1) ?? 0) ^ 1));
+  return id;
+}
+
 for (const place of ['the server', 'a tenant’s host'] as const)
   test(`reverted HSMs on ${place} are reported, and their backup stays until the keys are given up`, async (t) => {
     const site = await start(t, place, true);
@@ -117,9 +126,7 @@ test('without a backup that has every key, the owner chooses, and a damaged back
   const older = await site.createKey();
   const intact = await site.backUp();
   const newer = await site.createKey();
-  const damaged = join(site.backupsFolder, await site.backUp());
-  const bytes = readFileSync(damaged);
-  writeFileSync(damaged, bytes.with(-1, (bytes.at(-1) ?? 0) ^ 1));
+  await makeDamagedBackup(site);
   await losses['the HSMs are deleted'](site);
   assert.match((await site.operate('status')).output, new RegExp(`${newer.id}\\) are NOT IN`));
   await assert.rejects(createHsm(site), /To choose one: lockholm key-store restore/);
@@ -130,6 +137,18 @@ test('without a backup that has every key, the owner chooses, and a damaged back
   );
   await site.run(printedCommand(refusal.output, '--yes'));
   assert.deepEqual([await site.decrypts(older), await site.decrypts(newer)], [true, false]);
+
+  // The owner also decides if the earlier backup has every key that KMS needs.
+  await site.succeed(`lockholm key delete ${newer.id} --yes`);
+  await site.backUp();
+  await site.succeed(`lockholm key delete ${(await site.createKey()).id} --yes`);
+  const damaged = await makeDamagedBackup(site);
+  await losses['the HSMs are deleted'](site);
+  const advice = await createHsm(site).then(() => assert.fail('an earlier backup was restored'), String);
+  const { output } = await site.run(printedCommand(advice, 'key-store restore'));
+  assert.match(output, new RegExp(`${damaged} may have further keys.*damaged`));
+  await site.succeed(printedCommand(output, '--yes'));
+  assert.ok(await site.decrypts(older));
 });
 
 test('a key that no backup has is only reported', async (t) => {
@@ -269,4 +288,28 @@ test('reverted HSMs do not overwrite the backup folder of their machine', async 
   const restore = 'lockholm init --as tenant-hsm-host --profile shop --restore home/lockholm-secrets';
   await site.succeed(`${restore} ${site.initFlags} --from private --yes`);
   assert.ok(await site.decrypts(key));
+});
+
+test('the owner of a host can restore its image, although another backup lacks fewer KMS keys', async (t) => {
+  const site = await start(t, 'a tenant’s host', true);
+  await takeSnapshot(site);
+  const older = [await site.createKey(), await site.createKey()];
+  const file = join(site.backupsFolder, await site.backUp());
+  await cp(file, site.path('older'));
+  await losses['the machine is reverted'](site);
+  await cp(site.path('older'), file);
+  await site.run('lockholm key-store unlock vault');
+  for (const { id } of older) await site.succeed(`lockholm key delete ${id} --yes`);
+  const newer = await site.createKey();
+  for (const { id } of older) await site.api.call(kms, 'CancelKeyDeletion', { KeyId: id });
+  await losses['the HSMs are deleted'](site);
+
+  const choices = (await site.run('lockholm key-store restore vault')).output;
+  const image = /(backup-\w+) of \S+ KMS keys that it lacks: 2/.exec(choices)?.[1] ?? assert.fail(choices);
+  const { output } = await site.run(`lockholm key-store restore vault --backup ${image}`);
+  assert.match(output, /move the files in hsm-backups/);
+  for (const name of readdirSync(site.backupsFolder))
+    await rename(join(site.backupsFolder, name), site.path(name));
+  const restored = await site.run(`${printedCommand(output, 'init')} ${site.initFlags} --yes`);
+  assert.ok(await site.decrypts(newer), output + restored.output);
 });

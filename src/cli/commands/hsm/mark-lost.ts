@@ -9,7 +9,13 @@ import type { Command } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
-import { comparisonIn, hasCompleteHsm, keysText, sourceText } from '../../hsm-client/backup-report.ts';
+import {
+  comparisonIn,
+  hasCompleteHsm,
+  keysText,
+  pendingText,
+  sourceText,
+} from '../../hsm-client/backup-report.ts';
 import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
@@ -84,7 +90,8 @@ export async function lossText(api: ApiClient, ClusterId: string, lost: readonly
   });
   if (left.length === 0) return backupLossText(ClusterId, found);
   const only = `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
-  if (!(found instanceof ApiFailure) && hasCompleteHsm(left, found)) return only;
+  if (!(found instanceof ApiFailure) && hasCompleteHsm(left, found))
+    return only + pendingText('Its HSMs lack', found.PendingDeletion?.HsmMissingKeyIds);
   return `${only} No such HSM is known to have every KMS key. If they lack keys, the following applies. ${backupLossText(ClusterId, found)}`;
 }
 
@@ -92,13 +99,14 @@ export async function lossText(api: ApiClient, ClusterId: string, lost: readonly
 function backupLossText(ClusterId: string, found: model.BackupReport | ApiFailure): string {
   if (found instanceof ApiFailure)
     return `The backup of ${ClusterId} could not be checked, so assume that it LOSES every key. ${found.message}`;
-  const { Image, KeyIds } = found;
+  const { Image, KeyIds, PendingDeletion } = found;
   if (Image === undefined)
-    return `${ClusterId} has no backup, so it LOSES every key (KMS keys: ${KeyIds.length}).`;
+    return `${ClusterId} has no backup, so it LOSES every key (KMS keys: ${KeyIds.length}).${pendingText('It also loses', PendingDeletion?.NewerKeyIds)}`;
   const changes = `${ClusterId} loses all changes since ${sourceText(Image)}.`;
   const needsCopy =
     ' That backup cannot be reached, so unless you have a copy of its file, every key is LOST.';
-  return `${changes} ${keysText(comparisonIn(found))}${Image.Target === 'unreachable' ? needsCopy : ''}`;
+  const pending = pendingText('That backup is not known to have', PendingDeletion?.NewerKeyIds);
+  return `${changes} ${keysText(comparisonIn(found))}${pending}${Image.Target === 'unreachable' ? needsCopy : ''}`;
 }
 
 /** Opens a client for the Region of one of a machine's clusters. */

@@ -9,7 +9,7 @@ import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
-import { keysText } from '../../hsm-client/backup-report.ts';
+import { keysText, pendingText } from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -49,10 +49,15 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   const { id, source, keys, missingKeys, isUnopened } = backup;
   const { HsmMissingKeyIds, Problem } = report;
   const device = deviceOf(await describeCluster(api, clusterId));
+  const comparison = [
+    keysText(backup, device),
+    pendingText('That backup is not known to have', backup.missingPendingKeys),
+    pendingText('The HSMs lack', report.PendingDeletion?.HsmMissingKeyIds),
+  ].join('');
   const lines = [
     isUnopened
-      ? `The secrets were NOT TRIED on ${source}, because its host runs an earlier release. ${keysText(backup, device)}`
-      : `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`,
+      ? `The secrets were NOT TRIED on ${source}, because its host runs an earlier release. ${comparison}`
+      : `The secrets open ${clusterId} in ${source}. ${comparison}`,
     ...(Problem !== undefined && device === undefined && options.from === undefined ? [Problem] : []),
   ];
   if (options.json)

@@ -9,8 +9,9 @@ import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { readTaskProgress } from '../../client/task.ts';
-import { hasCompleteHsm, keysText, namedKeys } from '../../hsm-client/backup-report.ts';
+import { hasCompleteHsm, keysText, namedKeys, pendingText } from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
 import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -103,7 +104,9 @@ export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
   const hasHolder = hsms.some(isHolder);
   if (answer instanceof ApiFailure && (!hasHolder || backupId !== undefined)) throw answer;
   const report = answer instanceof ApiFailure ? undefined : answer;
-  if (backupId === undefined) await requireNoRelatedKeys(api, clusterId, report);
+  // The restore of a machine is not refused, because the advice on a related cluster can lead to that very
+  // restore. Its plan names the related cluster instead.
+  if (backupId === undefined && lost === undefined) await requireNoRelatedKeys(api, clusterId, report);
   const diagnosis = { ...request, cluster, report };
   if (!hasHolder) return { ...diagnosis, replaced: hsms, needsBackup: true };
   const isResumed = (await readTaskProgress<Progress>(api, taskOf(clusterId)))?.isRestored === true;
@@ -145,12 +148,6 @@ export const needsConfirmation = (plan: RestorePlan): boolean =>
   (plan.backup?.missingPendingKeys.length ?? 0) > 0 ||
   unreadBackupOf(plan) !== undefined;
 
-/** Names the keys that are scheduled for deletion, if there are any. `lacks` begins the sentence. */
-const pendingText = (lacks: string, keys: readonly string[] = []): string =>
-  keys.length === 0
-    ? ''
-    : ` ${lacks} these KMS keys, which are scheduled for deletion: ${namedKeys(keys)}. If you still need one, cancel its deletion first, and run this command again.`;
-
 /** Describes which HSMs are removed, where the cluster's keys will come from, and which keys are lost. */
 export function planText(plan: RestorePlan): string {
   const { clusterId, cluster, replaced, backup, report } = plan;
@@ -177,11 +174,21 @@ export function planText(plan: RestorePlan): string {
     ...(unread === undefined
       ? []
       : [
-          `${unread} may have further keys, but cannot be read now. Its machine is unreachable, or the server's backup is failing. If that is temporary, wait instead.`,
+          `${unread} may have further keys, but cannot be read now. Its file is missing or damaged, its machine is unreachable, or the server's backup is failing. If that is temporary, wait instead.`,
         ]),
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
     ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
+    ...(backup.missingKeys?.length === 0 ? [] : relatedText(plan)),
   ].join('\n');
+}
+
+/** Names the related cluster that has or may have a missing key, if there is one. */
+function relatedText({ api, clusterId, report }: RestorePlan): readonly string[] {
+  if (report?.Related === undefined) return [];
+  const { ClusterId, IsChecked } = report.Related;
+  return [
+    `The related cluster ${ClusterId} ${IsChecked ? 'has' : 'may have'} a KMS key that the HSMs lack. For the steps to use that cluster instead: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
+  ];
 }
 
 function removalText(hsm: cloudhsm.Hsm): string {

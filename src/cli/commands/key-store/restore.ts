@@ -214,8 +214,22 @@ async function requireBackupOnServer({ api, clusterId, report }: Diagnosis, opti
       ...(target === 'recovery-key'
         ? []
         : [`The server cannot supply a backup, so add --from with ${from}.`]),
+      ...(options.backup === undefined ? [] : choiceSteps(options.backup, target)),
     ].join('\n'),
   );
+}
+
+/** Says how to make `init --restore` take the backup that the owner has chosen. It has no option for that. */
+function choiceSteps(backupId: string, target: string | undefined): readonly string[] {
+  // A --backup-folder has only one backup of each cluster.
+  if (target === 'folder') return [];
+  const step =
+    target === 'recovery-key'
+      ? 'first move the files in hsm-backups, in the data folder of the HSMs’ machine, to another folder. Put them back afterwards'
+      : 'use a copy of that folder which has no other backup of this cluster';
+  return [
+    `That command prefers the backup that lacks the fewest KMS keys. To make it take ${backupId}, ${step}.`,
+  ];
 }
 
 /**
