@@ -171,8 +171,8 @@ test('the loss of a host mentions the keys whose deletion could still be cancell
     all: async () => [{ value: { clusterId: cluster.id } }],
     keys: { neededBy: async () => ({ keys: [], isPartial: false, pending: [{ id: 'key', handle: 1 }] }) },
   });
-  const { Effects } = await operation.run({ Host: 'lost', DryRun: true }, newCall(), null);
-  assert.match(String(Effects), /may lose KMS keys that are scheduled for deletion/);
+  const output = await operation.run({ Host: 'lost', DryRun: true }, newCall(), null);
+  assert.match(JSON.stringify(output), /may lose KMS keys that are scheduled for deletion/);
 });
 
 test('the tenants of a lost host get its event and its approval, which name none of them', async () => {

@@ -139,7 +139,7 @@ export function adminSessions(
 
 /**
  * Throws a Failure if `file` is the secrets file of another cluster, unless the user has paired the two. A
- * cluster from a backup has the same password, and a hostile server could name it to have it connected to KMS.
+ * cluster from a backup has the same password, and a hostile server could name it to connect it to KMS.
  */
 function requireOwnSecrets(
   file: string,
