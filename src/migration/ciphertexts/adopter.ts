@@ -3,21 +3,24 @@
  * source's KMS produced, also decrypts at the destination (see adopt.ts).
  */
 import { constants, type Dirent } from 'node:fs';
-import { open, readdir, stat } from 'node:fs/promises';
+import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { isObject } from '@lockholm/base/text/json';
 import { Problems } from '../copier/problems.ts';
 import { type AdoptJob, adoptBlob } from './adopt.ts';
 import { asContext, type FoundBlob, readJson } from './blob.ts';
-import { parseSdkMessage } from './encryption-sdk.ts';
-import { parseExampleFile } from './example-files.ts';
+import { countSdkKeys, parseSdkMessage } from './encryption-sdk.ts';
+import { countExampleHeaders, parseExampleFile } from './example-files.ts';
 import * as problems from './problems.ts';
 import { parseInstructionFile } from './s3-client.ts';
 import { hasSopsValue, parseSopsFile } from './sops.ts';
 
-/** How much of a file is read. The limit is high because SOPS writes its keys at the end of a file. */
-const MAX_READ_BYTES = 8 * 1024 ** 2;
+/** How much of a file is parsed. The limit is high because SOPS writes its keys at the end of a file. */
+const MAX_PARSED_BYTES = 8 * 1024 ** 2;
+/** The rest of a file is searched in chunks. They overlap, so that no sign of a ciphertext is cut in two. */
+const CHUNK_BYTES = 1024 ** 2;
+const OVERLAP_BYTES = 256;
 /** The maximum number of blobs that are adopted from one file. Each costs a call to the source. */
 const MAX_BLOBS = 100;
 /** KMS's size limits for a ciphertext and for a key's name. */
@@ -93,17 +96,15 @@ export class Adopter {
 
   /** Adopts the blobs of all known formats in a file. Resolves to false if it has no blob and no problem. */
   async #readFile(path: string, flags: number): Promise<boolean> {
-    const content = await readStart(path, flags, MAX_READ_BYTES + 1).catch(() => undefined);
-    if (content === undefined) {
+    const file = await searchFile(path, flags).catch(() => undefined);
+    if (file === undefined) {
       this.#report(path, problems.unreadable);
       return true;
     }
-    const findings = PARSERS.map((parse) => parse(content));
+    const findings = PARSERS.map((parse) => parse(file.start));
     const blobs = findings.flatMap((each) => each.blobs);
-    const isCut = content.length > MAX_READ_BYTES;
-    const isPartial = findings.some((each) => each.isPartial) || (isCut && hasSopsValue(content));
+    const isPartial = file.mayHaveMore || findings.some((each) => each.isPartial);
     if (isPartial) this.#report(path, problems.partlyUnderstood);
-    else if (isCut && blobs.length > 0) this.#report(path, problems.partlyRead);
     if (blobs.length > MAX_BLOBS) this.#report(path, problems.tooMany);
     else await this.#adoptAll(path, blobs);
     return blobs.length > 0 || isPartial;
@@ -137,23 +138,32 @@ function blobOfLine(line: string): FoundBlob | undefined {
 }
 
 /**
- * Reads the first `limit` bytes of a file. O_NONBLOCK avoids a hang if the file was replaced with a named
- * pipe after it was listed.
+ * Returns the start of a file, which is to be parsed, and whether the rest may have ciphertexts. A single
+ * large message has none there, because its keys are in its header. O_NONBLOCK avoids a hang if the file was
+ * replaced with a named pipe after it was listed.
  */
-async function readStart(path: string, flags: number, limit: number): Promise<Buffer> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | flags);
-  try {
-    const buffer = Buffer.alloc(Math.min((await file.stat()).size, limit));
-    let length = 0;
-    while (length < buffer.length) {
-      const { bytesRead } = await file.read(buffer, length, buffer.length - length, length);
-      if (bytesRead === 0) break;
-      length += bytesRead;
-    }
-    return buffer.subarray(0, length);
-  } finally {
-    await file.close();
+async function searchFile(path: string, flags: number): Promise<{ start: Buffer; mayHaveMore: boolean }> {
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | flags);
+  const { size } = await file.stat();
+  const start = await readRange(file, 0, Math.min(size, MAX_PARSED_BYTES));
+  let mayHaveMore = size > MAX_PARSED_BYTES && hasSopsValue(start);
+  for (let offset = MAX_PARSED_BYTES; offset < size && !mayHaveMore; offset += CHUNK_BYTES) {
+    const chunk = await readRange(file, offset - OVERLAP_BYTES, OVERLAP_BYTES + CHUNK_BYTES);
+    mayHaveMore = hasSopsValue(chunk) || countSdkKeys(chunk) > 0 || countExampleHeaders(chunk) > 0;
   }
+  return { start, mayHaveMore };
+}
+
+/** Reads `limit` bytes from `offset`, or fewer at the end of the file. */
+async function readRange(file: FileHandle, offset: number, limit: number): Promise<Buffer> {
+  const buffer = Buffer.alloc(limit);
+  let length = 0;
+  while (length < limit) {
+    const { bytesRead } = await file.read(buffer, length, limit - length, offset + length);
+    if (bytesRead === 0) break;
+    length += bytesRead;
+  }
+  return buffer.subarray(0, length);
 }
 
 async function inBatches<T>(items: AsyncIterable<T>, work: (item: T, index: number) => Promise<void>) {

@@ -40,12 +40,17 @@ const KMS_PROVIDERS_IN_BASE64 = KMS_PROVIDERS.flatMap((field) =>
  */
 export function parseSdkMessage(content: Buffer): Findings {
   const blobs = readHeader(content);
+  return { blobs, isPartial: countSdkKeys(content) > blobs.length };
+}
+
+/** Counts the wrapped keys that depend on KMS anywhere in the content, whether binary or in base64. */
+export function countSdkKeys(content: Buffer): number {
   const unwrapped = content.toString('latin1').replaceAll(/[\r\n]/g, '');
   const counts = [
     ...KMS_PROVIDERS.map((field) => countOf(content, field)),
     ...KMS_PROVIDERS_IN_BASE64.map((field) => countOf(unwrapped, field)),
   ];
-  return { blobs, isPartial: counts.reduce((sum, count) => sum + count) > blobs.length };
+  return counts.reduce((sum, count) => sum + count);
 }
 
 function readHeader(content: Buffer): readonly FoundBlob[] {

@@ -11,8 +11,12 @@ export function parseExampleFile(content: Buffer): Findings {
   if (!startsWith(content, BINARY) && !startsWith(content, SHELL)) return NOTHING;
   const ciphertext = wrappedKeyOf(content);
   const blobs = ciphertext === undefined ? [] : [{ ciphertext, context: {}, keyName: undefined }];
-  return { blobs, isPartial: countOf(content, BINARY) + countOf(content, SHELL) > blobs.length };
+  return { blobs, isPartial: countExampleHeaders(content) > blobs.length };
 }
+
+/** Counts the headers of both formats anywhere in the content. */
+export const countExampleHeaders = (content: Buffer): number =>
+  countOf(content, BINARY) + countOf(content, SHELL);
 
 function wrappedKeyOf(content: Buffer): Buffer | undefined {
   if (startsWith(content, SHELL)) {

@@ -21,13 +21,6 @@ export const skipped = listed(
   'skipped',
   `These files have no KMS ciphertext of a known format. ${USE_STDIN}`,
 );
-export const partlyRead: Outcome = {
-  ...listed(
-    'partly-read',
-    'Only the first 8 MiB of these files were searched. If one has further messages, pass their ciphertexts with --stdin.',
-  ),
-  namesAll: true,
-};
 export const link = listed('symbolic-link', 'These symbolic links were not followed. Name their targets.');
 
 export const nothingFound = incomplete(

@@ -147,7 +147,12 @@ test('every file that is only partly understood is named, and its other cipherte
   const document = async (firstLine = 'sops:') => `a: b\n${firstLine}\n${await metadata()}`;
   const dotenv = async () =>
     `A=ENC[AES256_GCM,data:AAAA]\nsops_kms__list_0__map_enc=${await encrypt()}\nsops_lastmodified=2027-01-01T00:00:00Z\nsops_mac=\n`;
+  /** Returns the start of a file, and then filler up to this offset. */
+  const padded = (start: string | Buffer, offset: number) => Buffer.concat([Buffer.from(start)], offset);
+  const inBase64 = async () => (await message('aws-kms')).toString('base64');
+  const MIB = 1024 ** 2;
   const whole = {
+    'large-message': padded(await message('aws-kms'), 17 * MIB),
     'one.yaml': await document(),
     'two.yaml': `${await document()}---\n${await document()}`,
     'one.env': await dotenv(),
@@ -164,6 +169,14 @@ test('every file that is only partly understood is named, and its other cipherte
     'messages.b64': (
       await Array.fromAsync([1, 2], async () => (await message('aws-kms')).toString('base64'))
     ).join('\n'),
+    // The second message names its provider across the end of the first 8 MiB.
+    'large-messages': Buffer.concat([
+      padded(await message('aws-kms'), 8 * MIB - 43),
+      await message('aws-kms'),
+    ]),
+    'large-messages.b64': `${await inBase64()}\n${'A'.repeat(17 * MIB)}\n${await inBase64()}`,
+    'large-shells': `LKSHELL1\n${await encrypt()}\n${'x'.repeat(9 * MIB)}LKSHELL1\n${await encrypt()}\n`,
+    'late.yaml': `# ${'x'.repeat(9 * MIB)}\n${await document()}`,
     hierarchy: await message('aws-kms', 'aws-kms-hierarchy'),
     'cut-message': (await message('aws-kms')).subarray(0, 80),
     shells: `LKSHELL1\n${await encrypt()}\nSalted__LKSHELL1\n${await encrypt()}\nSalted__`,
@@ -175,7 +188,7 @@ test('every file that is only partly understood is named, and its other cipherte
   const output = await run(3, ['mixed', ...mapping]);
   const named = output.match(/(?<=^ {2}mixed\/).*/gm) ?? [];
   assert.deepEqual(named.sort(), Object.keys(partial).sort(), output);
-  assert.match(output, /^15 ciphertexts decrypt here/m);
+  assert.match(output, /^19 ciphertexts decrypt here/m);
 });
 
 test('a file that its client could not open is not adopted, so that the advice can be followed', async () => {
