@@ -19,6 +19,7 @@ type Reply = readonly [status: number, body: string, headers?: OutgoingHttpHeade
 type Script = (key: string, query: URLSearchParams) => Reply;
 
 const MAX_PUT_BYTES = 400_000;
+const PRECONDITION_FAILED = '<Error><Code>PreconditionFailed</Code></Error>';
 
 const server = await startServer();
 const to = { endpoint: server.endpoint, credentials: readCredentials(server.credentialsFile) };
@@ -35,12 +36,14 @@ const listing = (...entries: readonly string[]): Reply => [
 
 /** Returns the problems of the copy, and the keys that have arrived. */
 async function copyFrom(bucket: string, script: Script) {
-  const store = createServer(({ method, url = '' }, response) => {
+  const store = createServer(({ method, url = '', headers: { 'if-match': condition } }, response) => {
     assert.match(method ?? '', /^(GET|HEAD)$/);
     const [path = '', search] = url.split('?');
     const query = new URLSearchParams(search);
     const isDetail = ['object-lock', 'tagging'].some((name) => query.has(name));
     const [status, body, headers] = isDetail ? [501, ''] : script(path.slice(bucket.length + 2), query);
+    if (condition !== undefined && headers?.etag !== undefined && headers.etag !== condition)
+      return void response.writeHead(412, { 'x-amz-request-id': '1' }).end(PRECONDITION_FAILED);
     const versionId = query.get('versionId');
     if (versionId !== null) response.setHeader('x-amz-version-id', versionId);
     response.writeHead(status, { 'x-amz-request-id': '1', ...headers }).end(Buffer.from(body));
@@ -176,6 +179,16 @@ test('a composite checksum is recognized even if the object has a plain ETag', a
   const headers = { etag: `"${hash('md5', 'x')}"`, 'x-amz-checksum-crc32': 'AAAAAA==-2' };
   const copied = await copyFrom('composite', (key) => (key ? [200, 'x', headers] : listing(entry('a', 1))));
   assert.deepEqual(copied, { problems: [], keys: ['a'] });
+});
+
+test('a multipart object from the same second is not taken for the listed one, except at SeaweedFS', async () => {
+  const listed = listing(entry('a', 1).replace('<Size>', '<ETag>"first-1"</ETag><Size>'));
+  const run = (bucket: string, server: string) => {
+    const headers = { server, etag: '"second-1"', 'last-modified': 'Wed, 01 Jan 2020 00:00:00 GMT' };
+    return copyFrom(bucket, (key) => (key ? [200, 'x', headers] : listed));
+  };
+  assert.deepEqual(await run('aws', 'AmazonS3'), { problems: ['changed-at-source/a'], keys: [] });
+  assert.deepEqual(await run('seaweed', 'SeaweedFS 30GB 4.18'), { problems: [], keys: ['a'] });
 });
 
 test('a version that appears behind one that was copied is missing until the newer copies are deleted', async () => {

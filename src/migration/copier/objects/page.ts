@@ -45,20 +45,24 @@ export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
 /** The ETag and the date, which distinguish the versions of a key that have the ID `null`. */
 export type Stamp = Pick<ListedVersion, 'etag' | 'date'>;
 
-export const stampOf = (reply: IncomingHttpHeaders): Stamp => ({
+/** The stamp of a version that a store has returned, and whether that store calls itself SeaweedFS. */
+export type ReturnedStamp = Stamp & { readonly isSeaweedFs: boolean };
+
+export const stampOf = (reply: IncomingHttpHeaders): ReturnedStamp => ({
   etag: reply.etag,
   date: Date.parse(reply['last-modified'] ?? ''),
+  isSeaweedFs: String(reply.server).startsWith('SeaweedFS'),
 });
 
 /**
  * Whether the `null` version that a store has returned is the one in its listing of versions. The ETags
  * decide, with one exception. SeaweedFS lists a multipart object with another ETag than it returns, so for
- * such an object the same second of creation is enough.
+ * such an object of SeaweedFS the same second of creation is enough.
  */
-export function isSameVersion(listed: Stamp, returned: Stamp): boolean {
+export function isSameVersion(listed: Stamp, returned: ReturnedStamp): boolean {
   const [listedEtag, etag] = [listed, returned].map((each) => each.etag?.replaceAll('"', '') ?? '');
   const isSameSecond = Math.floor(listed.date / 1000) === Math.floor(returned.date / 1000);
-  return listedEtag === etag || (isSameSecond && etag?.includes('-') === true);
+  return listedEtag === etag || (returned.isSeaweedFs && isSameSecond && etag?.includes('-') === true);
 }
 
 export const isMarker = ({ size }: ListedVersion): boolean => size === undefined;

@@ -11,7 +11,14 @@ import { head } from '../objects/details.ts';
 import { RequestError, reportCause } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
 import { listCurrentObjects, listDestinationKey } from '../objects/listing.ts';
-import { isSameVersion, type ListedVersion, NULL_VERSION, nameOf } from '../objects/page.ts';
+import {
+  isSameVersion,
+  type ListedVersion,
+  NULL_VERSION,
+  nameOf,
+  type ReturnedStamp,
+  stampOf,
+} from '../objects/page.ts';
 import type { OpenSyncJob } from './job.ts';
 import { BATCH_KEYS, readMarks } from './plan.ts';
 
@@ -59,8 +66,9 @@ async function isMissing(job: OpenSyncJob, { key, version, mark }: CurrentObject
  */
 async function findCurrentVersion(job: OpenSyncJob, key: string, listed: ListedVersion) {
   try {
-    const { etag = listed.etag, 'x-amz-version-id': id } = await head(job.source, { key });
-    return { ...listed, id: String(id || NULL_VERSION), etag };
+    const reply = await head(job.source, { key });
+    const { etag = listed.etag, isSeaweedFs } = stampOf(reply);
+    return { ...listed, id: String(reply['x-amz-version-id'] || NULL_VERSION), etag, isSeaweedFs };
   } catch (error) {
     if (error instanceof RequestError && error.status === 404) return undefined;
     throw error;
@@ -68,7 +76,7 @@ async function findCurrentVersion(job: OpenSyncJob, key: string, listed: ListedV
 }
 
 /** Whether a copy's `name` (see `nameOf`) identifies this version. */
-function isNameOf(version: ListedVersion, name = ''): boolean {
+function isNameOf(version: ListedVersion & ReturnedStamp, name = ''): boolean {
   if (version.id !== NULL_VERSION) return name === version.id;
   const [, etag, date] = /^null:(.*):(\d+)$/.exec(name) ?? [];
   return etag !== undefined && isSameVersion({ etag, date: Number(date) }, version);
