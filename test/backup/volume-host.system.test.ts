@@ -143,6 +143,7 @@ test('the backup of keys continues while the host is down', async () => {
   uncaptured = await newVolume();
   await host.stop('SIGKILL');
   await assert.rejects(operator('PruneBackup'), /could not be read, so nothing is pruned/);
+  assert.notEqual((await callOperator(server.data, 'CheckVolumes', {})).Failure, undefined);
   await call('kms:CreateKey', {});
   assert.match((await operator<Status>('GetStatus')).Backup.NotBackedUp.join(), new RegExp(uncaptured));
 });
@@ -156,8 +157,11 @@ test('after the loss of database and host, a restore has the same bytes, and mar
   assert.match(stderr, new RegExp(`the content of ${uncaptured} is not in the backup`));
   host = await startHost('new-host');
   server = await start('second', ...store, ...backup, ...host.args);
+  const scrub = async () => (await lockholm(['admin', 'scrub', '--report', '--data', server.data])).stderr;
+  assert.match(await scrub(), /The volumes were not checked/);
   assert.ok(!existsSync(path('new-host', 'volume-host-owner')), 'a drill has connected to the host');
   await operator('PromoteServer', { UpToDate: true });
+  assert.doesNotMatch(await scrub(), /volumes/);
   assert.equal(await stateOf(uncaptured), 'error');
   using client = await NbdClient.open(await attach(volume), volume);
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);

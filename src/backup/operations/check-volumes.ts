@@ -1,6 +1,6 @@
 /** The operator operations that find lost volume data (../volumes/volume-check.ts), and accept its loss. */
 
-import { isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { messageOf, validationError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { WatchedBackup } from '../problems.ts';
@@ -22,13 +22,16 @@ export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
         Outdated: listOf(text),
         /** Why the check could not finish. */
         Failure: text,
+        /** Set if nothing was checked, because the server may not connect to its volume host yet. */
+        IsSkipped: flag,
       },
-      ['Losses', 'Failure'],
+      ['Losses', 'Failure', 'IsSkipped'],
     ),
     readOnly: true,
     audit: [],
     async run() {
-      // A restored server must not connect to a separate host before it is promoted.
+      // A restored server must not connect to a separate host before it is promoted. Every other node
+      // connects when it starts, so its check fails if the host does not answer.
       const mayConnect = volumeHost.machine === undefined || volumeHost.state !== 'unused';
       const failure = await (mayConnect ? captures.check.checkAll() : Promise.resolve()).then(
         () => undefined,
@@ -40,6 +43,7 @@ export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
         ...(described !== undefined && { Losses: described }),
         Outdated: losses.filter(({ kind }) => kind === 'outdated').map(({ disk }) => disk.id),
         ...(failure !== undefined && { Failure: failure }),
+        ...(!mayConnect && { IsSkipped: true }),
       };
     },
   });

@@ -68,13 +68,12 @@ async function showResults(options: Options): Promise<void> {
   const scrub = await (report ? callOperator(data, 'DescribeScrub', {}) : waitForScrub(data));
   if (json) printJson(scrub);
   else show(scrub, report);
-  const problems = await findProblems(scrub, options);
+  const { problems, skipsVolumes } = await findProblems(scrub, options);
+  if (skipsVolumes) printNotice('The volumes were not checked, because this server is not promoted.');
   if (problems.length > 0) throw new Failure(problems.join('\n'));
   if (scrub.SkipsBackup) printNotice('The backup was not checked, because this server is not promoted.');
-  if (!json)
-    print(
-      `No damage remains${scrub.SkipsBackup ? ' on the server' : ''}${scrub.IsRunning ? ' so far' : ''}.`,
-    );
+  const scope = scrub.SkipsBackup || skipsVolumes ? ' on the server' : '';
+  if (!json) print(`No damage remains${scope}${scrub.IsRunning ? ' so far' : ''}.`);
 }
 
 async function acknowledge({ data, json }: Options): Promise<void> {
@@ -138,8 +137,14 @@ const HEADINGS = {
   unreadable: 'COULD NOT BE READ',
 };
 
-/** Returns the problems that need the operator's attention, with the next steps. */
-async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<readonly string[]> {
+interface Verdict {
+  /** The problems that need the operator's attention, with the next steps. */
+  readonly problems: readonly string[];
+  /** Whether the server has skipped the check of its volumes. */
+  readonly skipsVolumes?: boolean;
+}
+
+async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<Verdict> {
   const recover = commandLine({ data }, 'recover');
   const steps: Record<Damage['Kind'], string> = {
     row: `To look for the damaged rows in the backup, or to discard them: ${recover}`,
@@ -155,11 +160,11 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   const mayBeDetached = found.Damage.some(({ State, Kind }) => State === 'lost' && Kind === 'content');
   const failed = found.Checks.filter((check) => check.Failure !== undefined);
   const { Rows, Incomplete, RecoveryMode, Corruption } = await callOperator(data, 'CheckRows', {});
-  if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
+  if (Corruption !== undefined) return { problems: [`The database is corrupt: ${Corruption}`] };
   // The server refuses to use database rows that contradict the audit log, or that it could not check.
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
   const volumes = isRefused || RecoveryMode ? undefined : await callOperator(data, 'CheckVolumes', {});
-  return [
+  const problems = [
     ...(volumes?.Losses === undefined ? [] : [volumes.Losses]),
     ...(volumes?.Failure === undefined ? [] : [`The check of volumes ended early: ${volumes.Failure}`]),
     ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),
@@ -189,4 +194,5 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
       ? ['No row is refused now, but some were. Restart the server, or every node.']
       : []),
   ];
+  return { problems, skipsVolumes: volumes?.IsSkipped === true };
 }
