@@ -13,6 +13,7 @@ import { landlockAbi } from '../../src/base/processes/landlock.ts';
 import { createCompany } from '../../src/cli/setup/company.ts';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runFile, signedBy } from '../support/custodians.ts';
 import { shellBlocks } from '../support/documents.ts';
@@ -84,6 +85,25 @@ test('after one init, the members of one group administer the company’s accoun
   writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\n${states}\n`, { mode: 0o755 });
   const { stdout } = await lockholm(['doctor', '--config', server.config], { env: { PATH: folder } });
   assert.match(stdout, /^PROBLEM timer: .*\n +systemctl --user start lockholm-check$/m);
+
+  // Offboarding advises revoking the access key that emergency access needs.
+  const findAdvice = async () =>
+    /^PROBLEM recovery\S*: .*\n +lockholm (.*)/m.exec((await server.run('doctor')).stdout)?.[1];
+  const profiles = readFileSync(server.credentialsFile, 'utf8');
+  const revoked = credentialsIn(parseSection(profiles, 'company')) ?? assert.fail(profiles);
+  assert.doesNotMatch(stdout, /^PROBLEM recovery/m);
+  assert.equal((await server.run(`account access-key deactivate ${revoked.accessKeyId}`)).code, 0);
+  const advice = (await findAdvice()) ?? assert.fail('doctor passes a revoked key');
+  const replaced = await lockholm(advice.split(' '));
+  const printedValue = (name: string) => new RegExp(`${name} = (\\S+)`).exec(replaced.stdout)?.[1] ?? '';
+  writeFileSync(
+    server.credentialsFile,
+    profiles
+      .replace(revoked.accessKeyId, printedValue('aws_access_key_id'))
+      .replace(revoked.secretAccessKey, printedValue('aws_secret_access_key')),
+  );
+  assert.equal(await findAdvice(), undefined);
+  assert.equal((await lockholm(['key', 'list', '--profile', 'company'], { env })).code, 0);
 });
 
 test('a running server gets sign-in without a restart, and no role is overwritten', async (t) => {
@@ -117,12 +137,23 @@ test('a running server gets sign-in without a restart, and no role is overwritte
   const role = 'arn:aws:iam::000000000000:role/administrators';
   await lockholm(['policy', 'remove-statement', role, '0', '1', '--config', server.config], { env });
   const [, printed = ''] = (await doctor()) ?? assert.fail('doctor passes, although no one can sign in');
-  const repair = `${printed.replace('GROUP', 'staff').replace('PROFILE', 'default')} --sign-in-operator us`;
+  const repair = printed.replace('GROUP', 'staff').replace('PROFILE', 'default');
   const repaired = await lockholm(repair.split(' '), { env });
   assert.match(repaired.stderr, /add --replace-trust yes/);
   const replaced = await lockholm(`${repair} --replace-trust yes`.split(' '), { env });
   assert.equal(replaced.code, 0, replaced.stderr);
   assert.match(await signIn(url, server, '000000000000', { groups: ['staff'] }), /assumed-role/);
+
+  // For a company, the command also repeats its jurisdictions, and so changes no declaration.
+  const company = '--sign-in-operator Acme --sign-in-jurisdiction IE,US';
+  assert.equal((await init(`--administrators staff --profile default ${company}`, env)).code, 0);
+  const declared = readFileSync(server.config, 'utf8');
+  await lockholm(['policy', 'remove-statement', role, '0', '--config', server.config], { env });
+  const again = (await doctor())?.[1]?.replace('GROUP', 'staff').replace('PROFILE', 'default');
+  const followed = await lockholm(`${again} --replace-trust yes`.split(' '), { env });
+  assert.equal(followed.code, 0, followed.stderr);
+  const undated = (text: string) => text.replaceAll(/\d{4}-\d\d-\d\d/g, '');
+  assert.equal(undated(readFileSync(server.config, 'utf8')), undated(declared));
 });
 
 test('under custodians, added sign-in waits for their approval, and init says all that remains', async (t) => {

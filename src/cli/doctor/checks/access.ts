@@ -19,9 +19,11 @@ import { isLoopback } from '@lockholm/base/net/loopback';
 import { programFolder } from '@lockholm/base/program-file';
 import { joinList } from '@lockholm/base/text/comma-list';
 import { OPERATOR } from '@lockholm/custody-rules/facts';
+import { issuerParty } from '@lockholm/custody-rules/names';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
 import { hostNameOf } from '@lockholm/platform/api/bucket-host';
 import { fetchCustodians } from '../../client/approval-request.ts';
+import { OURSELVES } from '../../declarations/names.ts';
 import { filesBeside } from '../../installation/layout.ts';
 import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { describeDigestFallbacks } from '../../terminal/digest-fallbacks.ts';
@@ -108,7 +110,8 @@ function checkAccount(doctorContext: DoctorContext, issuer: string) {
   const { settings, status, file, command } = doctorContext;
   const { signInClient, signInAccount } = settings;
   const folder = file === undefined || filesBeside(file).isSystem ? [] : ['--folder', dirname(file)];
-  const flags = ['--sign-in', issuer, '--sign-in-client', signInClient ?? '', ...folder];
+  const operator = operatorFlags(settings.facts, providerName(issuer));
+  const flags = ['--sign-in', issuer, '--sign-in-client', signInClient ?? '', ...operator, ...folder];
   const init = `lockholm init ${flags.map(quoteForShell).join(' ')} --administrators GROUP --profile PROFILE`;
   const how = 'If you gave init --groups-claim, add that. Without --profile, it uses the recovery folder.';
   switch (status?.SignIn) {
@@ -134,6 +137,20 @@ function checkAccount(doctorContext: DoctorContext, issuer: string) {
     default:
       return NEEDS_SERVER;
   }
+}
+
+/**
+ * Returns the flags of `init` that say who operates the identity provider. They repeat the declared facts,
+ * and have a placeholder for a fact that is missing.
+ */
+function operatorFlags(declared: DoctorContext['settings']['facts'], issuer: string): readonly string[] {
+  const party = declared.find(({ fact, about }) => fact === 'issuer' && about.issuer === issuer)?.about.party;
+  if (party === undefined) return ['--sign-in-operator', 'NAME'];
+  if (party === issuerParty(issuer)) return ['--sign-in-operator', OURSELVES];
+  const countries = declared.flatMap(({ fact, about }) =>
+    fact === 'jurisdiction' && about.party === party ? (about.jurisdiction ?? []) : [],
+  );
+  return ['--sign-in-operator', party, '--sign-in-jurisdiction', countries.join() || 'COUNTRIES'];
 }
 
 /**

@@ -9,11 +9,15 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DAY_MS } from '@lockholm/base/clock';
 import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { holdersIn } from '@lockholm/custody-report/sources/records/off-site-backup';
 import { openingSlots, otherSeals, type SealState } from '@lockholm/keys/seal/state';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { COMPANY } from '@lockholm/platform/auth/accounts';
+import { credentialsIn, parseSection } from '@lockholm/platform/bucket/aws-files';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { readLastDrill } from '@lockholm/server/drill-record';
+import { callOperator } from '../../client/operator-client.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
 import { findRenewedCertificates, type RenewedCertificate } from '../../setup/certificates.ts';
@@ -123,7 +127,8 @@ const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
  * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. The files can be
  * compared only while the folder's disk is connected.
  */
-const recoveryCopies: Check = ({ settings, file }) => {
+const recoveryCopies: Check = async (doctorContext) => {
+  const { settings, file } = doctorContext;
   const { recoveryFolder: folder } = settings;
   if (folder === null) return skipped('No recovery folder is configured.');
   // The weekly check runs as the service's user, who cannot enter the folder even while it is connected.
@@ -151,8 +156,36 @@ const recoveryCopies: Check = ({ settings, file }) => {
     ...findings,
     ...renewed.map((each) => noteRenewal(each, folder)),
     settings.tls === 'auto' && evaluateAuthorityCopy(join(folder, 'ca.pem'), authorityPath(settings.data)),
+    ...(await evaluateRootKeys(doctorContext, join(folder, 'credentials'))),
   );
 };
+
+/** The root profiles that `lockholm init` writes into the recovery folder, with their accounts. */
+const ROOT_PROFILES = [
+  { profile: 'default', account: FIRST_ACCOUNT },
+  { profile: COMPANY, account: COMPANY },
+];
+
+/** Evaluates the root access keys in the recovery folder's credentials file, which emergency access needs. */
+async function evaluateRootKeys({ settings, status, kind, command }: DoctorContext, path: string) {
+  const text = kind === undefined && existsSync(path) ? readFileSync(path, 'utf8') : '';
+  const saved = ROOT_PROFILES.flatMap((each) => {
+    const id = credentialsIn(parseSection(text, each.profile))?.accessKeyId;
+    return id === undefined ? [] : { ...each, id };
+  });
+  if (saved.length === 0) return [];
+  if (status === undefined) return [skipped(`Only a running server can check the access keys in ${path}.`)];
+  const { AccessKeys } = await callOperator(settings.data, 'ListAccessKeys', {});
+  return saved.flatMap(({ profile, account, id }) => {
+    const key = AccessKeys.find(({ AccessKeyId }) => AccessKeyId === id);
+    if (key?.Status === 'Active') return [];
+    return problem(
+      `The root access key of the profile ${profile} in ${path} is deactivated or deleted, so it gives no emergency access. Create a new one, and put its ID and secret into that profile:`,
+      command('account', 'create-access-key', key?.AccountId ?? account),
+      `access-key-${profile}`,
+    );
+  });
+}
 
 /** Evaluates the copy of the local CA's certificate, which the root user's profile trusts. */
 const evaluateAuthorityCopy = (copy: string, path: string) =>
