@@ -23,7 +23,7 @@ export function registerCa(admin: Command): void {
   addServerOptions(
     ca.command('restore').description('Restore the CA from its copy in the database, at the next start'),
   ).action((options) =>
-    choose('restore', options, 'It then restores the CA that it last used, which clients already trust.'),
+    choose('restore', options, 'it then restores the CA that it last used, which clients already trust.'),
   );
   addServerOptions(
     ca.command('replace').description('Discard the CA, and create a new one at the next start'),
@@ -31,7 +31,7 @@ export function registerCa(admin: Command): void {
     choose(
       'replace',
       options,
-      `It then creates a new CA. Give every client the new ${authorityPath(options.data)}, and copy it into the recovery folder.`,
+      `it then creates a new CA. Give every client the new ${authorityPath(options.data)}, and copy it into the recovery folder.`,
     ),
   );
 }
@@ -41,6 +41,8 @@ async function choose(choice: AuthorityChoice, { data, json }: ServerOptions, ef
     throw new Failure(`${data} is not the data folder of a single server.`, EXIT_USAGE);
   using _owner = actAsOwner(data);
   await replaceFileDurably(authorityChoicePath(data), `${choice}\n`, 0o600);
-  if (json) printJson({ AtNextStart: choice });
-  else print(`Start or restart the server. ${effect}`);
+  if (json) return printJson({ AtNextStart: choice });
+  // The setting may be among the server's flags, which this command cannot see.
+  print(`Start or restart the server. If it uses tls: auto, ${effect}`);
+  print('Otherwise nothing changes until you turn that setting on. To change a tls-cert, replace its files.');
 }
