@@ -21,7 +21,9 @@ import {
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium', 'python-clients');
-const { server, root, open, json, query, request, createUser } = await startConsole();
+const { server, root, open, json, query, request, createUser } = await startConsole({
+  args: ['--s3-customer-keys', 'http'],
+});
 const { folder, run, runInstead } = startShell(server);
 
 async function createKey(alias: string, input: object = {}): Promise<string> {
@@ -141,6 +143,20 @@ test('files are uploaded and downloaded unchanged, and nothing is replaced unask
     assert.ok(readFileSync(await saved.path()).equals(content));
     await row(page, name).getByRole('checkbox').uncheck();
   }
+});
+
+test('the command that downloads an SSE-C object names the file with its key', async (t) => {
+  const blocked = '{"Rules":[{"BlockedEncryptionTypes":{"EncryptionType":["NONE"]}}]}';
+  writeFileSync(join(folder, 'KEY_FILE'), randomBytes(32));
+  await run(`aws s3 mb s3://own-key
+    aws s3api put-bucket-encryption --bucket own-key --server-side-encryption-configuration '${blocked}'
+    aws s3 cp - s3://own-key/note --sse-c AES256 --sse-c-key fileb://KEY_FILE <<< secret`);
+  const page = await open(t, '/buckets/own-key');
+  await row(page, 'note').getByRole('checkbox').check();
+  const dialog = await openDialog(page, 'Download');
+  await sees(dialog, 'probably has a customer-provided key');
+  await runInstead(dialog);
+  assert.equal(readFileSync(join(folder, 'FILE'), 'utf8'), 'secret\n');
 });
 
 test('editing the default encryption keeps the settings that the form does not show', async (t) => {

@@ -25,6 +25,12 @@ export async function headObject(bucket: string, object: CurrentObject | Version
   }
 }
 
+export const useObjectHead = (bucket: string, object: CurrentObject | Version) =>
+  useQuery({
+    queryKey: ['s3', 'HeadObject', bucket, object],
+    queryFn: ({ signal }) => headObject(bucket, object, signal),
+  });
+
 export function ObjectEncryption({
   bucket,
   object,
@@ -32,10 +38,7 @@ export function ObjectEncryption({
   readonly bucket: string;
   readonly object: CurrentObject | Version;
 }) {
-  const query = useQuery({
-    queryKey: ['s3', 'HeadObject', bucket, object],
-    queryFn: ({ signal }) => headObject(bucket, object, signal),
-  });
+  const query = useObjectHead(bucket, object);
   if (query.error instanceof UnaddressableKeyError) return 'Not shown: a browser cannot address this key';
   if (isAccessDenied(query.error)) return 'Not shown: needs permission to read the object';
   return (

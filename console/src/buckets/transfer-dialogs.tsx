@@ -5,7 +5,7 @@ import Checkbox from '@cloudscape-design/components/checkbox';
 import FileUpload from '@cloudscape-design/components/file-upload';
 import FormField from '@cloudscape-design/components/form-field';
 import { useState } from 'react';
-import { awsCommand, keyOption, quote } from '../api/command.ts';
+import { awsCommand, type CommandOptions, keyOption, quote } from '../api/command.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
@@ -15,12 +15,20 @@ import { sizeText } from '../components/size.ts';
 import { useProgress, useSnapshot } from './dialog-hooks.tsx';
 import { type CurrentObject, type Version, versionIdOf } from './listing.ts';
 import { countText, entryText, ItemList, keyText } from './names.tsx';
+import { useObjectHead } from './object-encryption.tsx';
 import { download, MAX_DOWNLOAD_BYTES, type Transfer, upload } from './transfer.ts';
 import { consequences, getVersioning, requireVersioning } from './versioning.ts';
 
 type FolderProps = DialogProps & { readonly bucket: string; readonly folder: string };
 
-const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
+const copyCommand = (from: string, to: string, options?: CommandOptions): string =>
+  awsCommand('s3', `cp ${quote(from)} ${quote(to)}`, options);
+
+/** The options that pass a customer-provided key (SSE-C) to `aws s3` and to `aws s3api`. */
+const CUSTOMER_KEY_OPTIONS = {
+  s3: { 'sse-c': 'AES256', 'sse-c-key': 'fileb://KEY_FILE' },
+  s3api: { 'sse-customer-algorithm': 'AES256', 'sse-customer-key': 'fileb://KEY_FILE' },
+};
 
 /** Returns the command that stores an object unless it exists. */
 const createCommand = (bucket: string, key: string, body?: string): string =>
@@ -161,6 +169,7 @@ export function DownloadDialog({
   const { key, size } = object;
   const versionId = versionIdOf(object);
   const isTooLarge = size > MAX_DOWNLOAD_BYTES;
+  const customerKey = useObjectHead(bucket, object).data === 'SSE-C' ? CUSTOMER_KEY_OPTIONS : undefined;
   return (
     <ActionModal
       title={`Download the ${object.kind}`}
@@ -168,8 +177,13 @@ export function DownloadDialog({
       disabled={isTooLarge}
       command={
         versionId === undefined
-          ? copyCommand(`s3://${bucket}/${key}`, 'FILE')
-          : awsCommand('s3api', 'get-object FILE', { bucket, ...keyOption(key), 'version-id': versionId })
+          ? copyCommand(`s3://${bucket}/${key}`, 'FILE', customerKey?.s3)
+          : awsCommand('s3api', 'get-object FILE', {
+              bucket,
+              ...keyOption(key),
+              'version-id': versionId,
+              ...customerKey?.s3api,
+            })
       }
       onSubmit={() => run((transfer) => download({ bucket, key }, versionId, transfer))}
       onClose={onClose}
@@ -179,6 +193,12 @@ export function DownloadDialog({
       </div>
       {isTooLarge && (
         <Alert>The console downloads up to {sizeText(MAX_DOWNLOAD_BYTES)}. Use the aws command below.</Alert>
+      )}
+      {customerKey && (
+        <Alert>
+          This {object.kind} probably has a customer-provided key (SSE-C), which the console cannot send. Use
+          the aws command below, with the key in KEY_FILE.
+        </Alert>
       )}
       {progress}
     </ActionModal>
