@@ -30,7 +30,6 @@ export { CommitTracker, mayHaveChanged } from './write/commit-tracker.ts';
 
 export { endRestore, finishRestore } from './restore/finish.ts';
 export { type ImportingApiProcess, importRestoredLog } from './restore/import-at-start.ts';
-export { acceptKeptRows, requireKeptRowsSuspended } from './restore/kept-rows.ts';
 export {
   isInPlace,
   type PendingRestore,

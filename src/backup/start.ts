@@ -9,8 +9,10 @@
  * has.
  */
 
+import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pendingRestorePath } from '@lockholm/base/files/data-files';
 import { lockholmVersion } from '@lockholm/base/files/version';
 import { assertDefined } from '@lockholm/base/ids';
 import type { ClusterImages } from '@lockholm/cloudhsm';
@@ -215,6 +217,8 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     },
     async refuseRollback() {
       if (path === null || deployment.hasOwnRollbackCheck) return;
+      // After `lockholm recover --keep`, the server must run so that the operator can accept the rows.
+      if (existsSync(pendingRestorePath(data))) return;
       await compare({ ...parts, path }, closing, stopping.signal).catch((error: unknown) => {
         // Rows must be repairable while the repository cannot be read.
         if (!(error instanceof RolledBackError)) return;

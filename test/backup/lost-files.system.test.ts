@@ -234,7 +234,14 @@ test('the operator can keep an older database, and a CA that was replaced since 
     const { code, output } = await site.run(line);
     assert.equal(code, 0, output);
   }
-  assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
+  // The former repository does not keep the server from listing the rows that contradict its audit log.
+  await starts();
+  assert.match((await site.run('recover')).output, /recover --rows/);
+  const restart = async () => assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
+  await restart();
+  const accepted = await follow((await site.run('recover')).output, 'recover --rows', terminal);
+  assert.match(accepted, /Rows accepted: \d+\. Restart the server/);
+  await restart();
   assert.ok(readFileSync(join(data, 'tls/ca.key'), 'utf8') === key, 'the server has another CA');
   const recovered = await site.run('recover --yes');
   assert.match(recovered.output, /account resume/);

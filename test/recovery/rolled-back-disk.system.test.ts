@@ -14,10 +14,11 @@ import { isInRecoveryMode, readyPath, recoveringPath } from '../../src/backup/re
 import { replaceData } from '../../src/backup/restore/replace-data.ts';
 import { databasePath, pendingRestorePath } from '../../src/base/files/data-files.ts';
 import { callOperator, callUnchecked } from '../../src/cli/client/operator-client.ts';
+import { rulesTable } from '../../src/platform/service/custodians/rules.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
-import { establishCustodians } from '../support/custodians.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { startProcess } from '../support/server.ts';
 import { startInRecoveryMode } from './recovery-mode.ts';
@@ -109,39 +110,56 @@ test('a new repository does not end recovery mode, and keeping the state suspend
   assert.ok(!isInRecoveryMode(data), 'a start with the former repository records no recovery mode');
 });
 
-test('a planted restore.json accepts no old row without suspending the accounts', async () => {
+test('a planted restore.json accepts no old row, and does not remove the custodians', async () => {
   const options = { data: join(folder, 'planted'), refusesRows: true };
   const { data } = options;
   function edit(statement: string): void {
     using database = new DatabaseSync(databasePath(data), { timeout: 10_000 });
     database.exec(statement);
   }
+  const putBack = (copy: string, rows: string) =>
+    edit(`DELETE FROM row WHERE ${rows}; INSERT INTO row SELECT * FROM ${copy} WHERE ${rows}`);
   await using started = new AsyncDisposableStack();
-  const first = started.adopt(await startProcess(options), async (open) => void (await open.stop()));
+  const start = async () =>
+    started.adopt(await startProcess(options), async (open) => void (await open.stop()));
+  const first = await start();
   const revoked = await createRootKey(data);
-  edit("CREATE TABLE earlier AS SELECT * FROM row WHERE tbl = 'access-key'");
+  edit('CREATE TABLE earlier AS SELECT * FROM row');
   await callOperator(data, 'UpdateAccessKey', { AccessKeyId: revoked.accessKeyId, Status: 'Inactive' });
+  await establishCustodians(data);
   await first.stop();
-  edit("DELETE FROM row WHERE tbl = 'access-key'; INSERT INTO row SELECT * FROM earlier; DROP TABLE earlier");
-  async function useRevokedKey(): Promise<void> {
-    const server = await startProcess(options);
-    await new Client(server.endpoint, revoked, 1).kms.listKeys({}).finally(server.stop);
-  }
-  const plant = (more: object) =>
-    writeFileSync(
-      pendingRestorePath(data),
-      JSON.stringify({ format: 2, store: 'kept', proofs: [], ...more }),
-      { mode: 0o600 },
-    );
+  edit('CREATE TABLE later AS SELECT * FROM row');
+  const pending = { format: 2, id: 'planted', store: 'kept', clusters: [], proofs: [], backup: '', path: '' };
+  writeFileSync(pendingRestorePath(data), JSON.stringify({ ...pending, time: 0, newestPoint: null }), {
+    mode: 0o600,
+  });
+  const useRevokedKey = (endpoint: string) => new Client(endpoint, revoked, 1).kms.listKeys({});
 
-  // Without an id, the restore looks as if it were complete.
-  plant({});
-  await assert.rejects(useRevokedKey(), /has not suspended the accounts/);
-  rmSync(pendingRestorePath(data));
-  await assert.rejects(useRevokedKey(), /has not suspended the accounts/);
+  // The domain state records that there are custodians, so the attacker must put back an older one too.
+  const ofCustodians = `tbl IN ('domain', '${rulesTable.name}') OR (tbl = 'setting' AND id = 'domain-epoch')`;
+  putBack('earlier', ofCustodians);
+  await assert.rejects(start());
+  putBack('later', "tbl = 'setting' AND id = 'domain-epoch'");
+  await assert.rejects(start(), /epoch/, 'the failed start has made the older domain state current');
+  putBack('later', ofCustodians);
 
-  plant({ id: 'whole', clusters: [], backup: '', path: '', time: 0, newestPoint: null });
-  await assert.rejects(useRevokedKey(), /is suspended/);
+  putBack('earlier', "tbl = 'access-key'");
+  edit('DROP TABLE earlier; DROP TABLE later');
+  const waiting = await start();
+  await assert.rejects(useRevokedKey(waiting.endpoint));
+  const { Rows, Digest, RecoveryMode } = await callOperator(data, 'CheckRows', {});
+  assert.deepEqual(
+    Rows.map(({ Kind, Id }) => [Kind, Id]),
+    [['old', revoked.accessKeyId]],
+  );
+  assert.ok(RecoveryMode);
+  await assert.rejects(callOperator(data, 'AcceptRows', { Digest }), /cannot do this alone/);
+
+  // The recovery continues once the custodians have accepted the row, even after a crash.
+  await runApproved(data, 'AcceptRows', { Digest });
+  await waiting.kill();
+  await assert.rejects(useRevokedKey((await start()).endpoint), /is suspended/);
+  assert.ok(!existsSync(pendingRestorePath(data)));
 });
 
 test('if the server has made changes of its own meanwhile, the accounts stay suspended', async () => {

@@ -28,7 +28,6 @@ import type { EventParts } from '@lockholm/platform/service/server-event';
 import { commitWithEvent, encodeServerEvent } from '@lockholm/platform/service/server-event';
 import { markStolen } from '@lockholm/seal-rotation/renewal';
 import { backupTable, listBackups, withPoint } from '../record.ts';
-import { removeKeptMarker } from './kept-rows.ts';
 import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
 import { settleHostedVolumes, settleVolumes } from './settle-volumes.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
@@ -85,7 +84,6 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
           ...row.value,
         });
       }),
-      await removeKeptMarker(rows),
       await backupRecords(pendingRestore, started, parts),
       clusters.change,
       await beginNewLog(rows),

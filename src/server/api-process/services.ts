@@ -18,7 +18,6 @@ import {
   finishRestore,
   HandOver,
   isRestoredCopy,
-  requireKeptRowsSuspended,
   Suspension,
 } from '@lockholm/backup/api-process';
 import { erasureFailedPath } from '@lockholm/base/files/data-files';
@@ -198,7 +197,6 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
       await base.handOver.update(record, () => 'delete');
     }
   }
-  await requireKeptRowsSuspended(rows);
   await base.suspension.load();
   const notChecked = (error: unknown) => base.log.warn('damaged accounts were not checked again', { error });
   base.closing.defer(repeat(RECHECK_ACCOUNTS_MS, () => base.suspension.recheckDamaged().catch(notChecked)));

@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { checkRowsAtStart } from '@lockholm/audit-tree/check-rows';
 import { findDecision } from '@lockholm/audit-tree/history/history';
-import { acceptKeptRows, isInPlace, readPendingRestore, verifyRestored } from '@lockholm/backup/api-process';
+import { isInPlace, readPendingRestore, verifyRestored } from '@lockholm/backup/api-process';
 import { backupTable } from '@lockholm/backup/state';
 import type { Log } from '@lockholm/base/log';
 import { declarationTable } from '@lockholm/custody-report/sources/server';
@@ -51,13 +51,13 @@ export async function unseal(
   const engine = reloadingEngine(client, () => domain.refresh());
   const authenticator = engineAuthenticator(engine);
   const rows = await openRows(domain.guardedStore, authenticator);
-  const restore = await readPendingRestore(settings.data);
+  const pending = await readPendingRestore(settings.data);
   await domain.load();
   // Register this watcher first, so that the watchers of other tables can already use a new domain key.
   rows.watch({ name: domainRow.table }, () => domain.refresh());
   database.fenceSeal(domain.inForce.sealGeneration);
-  if (restore !== undefined) await verifyRestored(restore, authenticator);
-  const isRestored = restore !== undefined && !isInPlace(restore);
+  if (pending !== undefined) await verifyRestored(pending, authenticator);
+  const isRestored = pending !== undefined && !isInPlace(pending);
   await database.importRestoredLog({ ...opening, journalStore, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   await audit.begin(authenticator);
@@ -71,8 +71,12 @@ export async function unseal(
   database.followOthers(freshRows, rows, domain);
   const stopLeading = audit.lead();
   closing.defer(stopLeading);
+  // The file that `lockholm recover --keep` writes is not authenticated, so it MUST NOT make the server accept
+  // rows that contradict the audit log. If there are any, the comparison starts recovery mode, in which the
+  // operator can accept them with the custodians' approval. The restore stays pending until the next start.
+  const isPostponed = pending?.store === 'kept' && (await freshRows.compare()).length > 0;
+  const restore = isPostponed ? undefined : pending;
   await domain.start(rows, restore !== undefined);
-  if (restore?.store === 'kept') await acceptKeptRows(freshRows, rows);
   await checkRowsAtStart(freshRows, [declarationTable, backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');

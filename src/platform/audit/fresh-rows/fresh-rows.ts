@@ -164,11 +164,6 @@ export class FreshRows {
     this.#alarm({ count: 0, rows: [], reason });
   }
 
-  /** Returns the rows of all tables that differ from the journal, without an alert. */
-  async findDifferences(): Promise<readonly RefusedRow[]> {
-    return (await Array.fromAsync(this.#differences(this.tables))).flat();
-  }
-
   /** Accepts the rows of these tables as they are, without an alert. */
   async trust(tables: readonly Table<object>[]): Promise<void> {
     for await (const differing of this.#differences(tables)) await this.accept(differing);
