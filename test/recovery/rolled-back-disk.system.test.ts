@@ -138,15 +138,16 @@ test('a planted restore.json accepts no old row, and does not remove the custodi
   // The domain state records that there are custodians, so the attacker must put back an older one too.
   const ofCustodians = `tbl IN ('domain', '${rulesTable.name}') OR (tbl = 'setting' AND id = 'domain-epoch')`;
   putBack('earlier', ofCustodians);
-  await assert.rejects(start());
+  await assert.rejects(start(), /older than the audit log/);
   putBack('later', "tbl = 'setting' AND id = 'domain-epoch'");
-  await assert.rejects(start(), /epoch/, 'the failed start has made the older domain state current');
+  // The failed start has not made the older domain state current.
+  await assert.rejects(start(), /older than the audit log/);
   putBack('later', ofCustodians);
 
   putBack('earlier', "tbl = 'access-key'");
   edit('DROP TABLE earlier; DROP TABLE later');
   const waiting = await start();
-  await assert.rejects(useRevokedKey(waiting.endpoint));
+  await assert.rejects(useRevokedKey(waiting.endpoint), /failed an integrity check/);
   const { Rows, Digest, RecoveryMode } = await callOperator(data, 'CheckRows', {});
   assert.deepEqual(
     Rows.map(({ Kind, Id }) => [Kind, Id]),

@@ -71,9 +71,9 @@ export async function unseal(
   database.followOthers(freshRows, rows, domain);
   const stopLeading = audit.lead();
   closing.defer(stopLeading);
-  // The file that `lockholm recover --keep` writes is not authenticated, so it MUST NOT make the server accept
-  // rows that contradict the audit log. If there are any, the comparison starts recovery mode, in which the
-  // operator can accept them with the custodians' approval. The restore stays pending until the next start.
+  // The file that `lockholm recover --keep` writes is not authenticated, so it MUST NOT make the server
+  // accept rows that contradict the audit log. If there are any, the comparison starts recovery mode, in
+  // which the operator can accept them with the custodians' approval. The restore waits for a later start.
   const isPostponed = pending?.store === 'kept' && (await freshRows.compare()).length > 0;
   const restore = isPostponed ? undefined : pending;
   await domain.start(rows, restore !== undefined);
