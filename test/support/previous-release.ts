@@ -6,15 +6,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-export const PREVIOUS_VERSION = '0.7.0';
-const PREVIOUS_COMMIT = '43d7741bc8396ee2317c04a69abecb5d2c682b07';
+export const PREVIOUS_VERSION = '0.8.0';
+const PREVIOUS_COMMIT = 'ac70c0c2241d7ad7a079837a88a36f6e3b220daf';
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '..', '..');
 
 /**
- * Returns the path of the previous release's package with Node. The first call builds the package from that
- * release's commit, with its own tools and dependencies, so it needs the git history and npm's registry.
+ * Returns the path of the previous release's package with Node. Its Debian package is beside it. The first
+ * call builds both from that release's commit, with its own tools and dependencies, so it needs the git
+ * history, npm's registry and `dpkg-deb`.
  */
 export async function previousPackage(): Promise<string> {
   const folder = join(root, 'test', '.cache', `release-${PREVIOUS_VERSION}`);
@@ -24,7 +25,7 @@ export async function previousPackage(): Promise<string> {
   await execute('git', ['clone', '--quiet', '--shared', '--no-checkout', root, clone.path]);
   await execute('git', ['checkout', '--quiet', PREVIOUS_COMMIT], { cwd: clone.path });
   const partial = `${folder}.${process.pid}`;
-  const options = ['--arch', process.arch, '--no-deb', '--compression', '0', '--out', partial];
+  const options = ['--arch', process.arch, '--compression', '0', '--out', partial];
   try {
     await execute('npm', ['run', 'package', '--', ...options], { cwd: clone.path });
     if (!existsSync(folder)) await rename(partial, folder);

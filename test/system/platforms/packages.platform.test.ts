@@ -1,14 +1,19 @@
 /**
  * Installs each built package on a Debian machine without Node or a network, and follows the Debian package
- * from its installation to its removal. The tests run in their order.
+ * from its installation to its removal, with an upgrade from the previous release. The tests run in their
+ * order.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
+import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { read } from '../../architecture/source.ts';
+import { blockWith } from '../../support/documents.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
-import { NEXT_VERSION } from '../../support/next-version.ts';
 import { builtPackage } from '../../support/package.ts';
+import { PREVIOUS_VERSION, previousPackage } from '../../support/previous-release.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
 await requireMachines();
@@ -22,11 +27,42 @@ after(() => network[Symbol.asyncDispose]());
 const machine = await network.startMachine('keys');
 await machine.run('useradd --create-home ana; cat > /srv/smoke.sh', { input: read('tools/smoke/server.sh') });
 
+const ARCHITECTURE = (await machine.run('dpkg --print-architecture')).trim();
+const PREVIOUS_FILE = `lockholm_${PREVIOUS_VERSION}_${ARCHITECTURE}.deb`;
+await machine.run(`cp /srv/release/*.deb .; cat > ${PREVIOUS_FILE}`, {
+  input: await readFile(join(dirname(await previousPackage()), PREVIOUS_FILE)),
+});
+
+const guideBlock = (words: string) =>
+  blockWith('docs/getting-started/installation.md', words)
+    .replaceAll('PREVIOUS', PREVIOUS_VERSION)
+    .replaceAll('amd64', ARCHITECTURE);
+const UPGRADE = guideBlock('sudo new/opt/lockholm');
 const INSTALL = 'apt-get install --yes /srv/release/*.deb';
+const INSTALL_PREVIOUS = `apt-get install --yes --allow-downgrades ./${PREVIOUS_FILE}`;
 const CLIENT = { env: { AWS_SHARED_CREDENTIALS_FILE: '/var/lib/lockholm-recovery/credentials' } };
 const stateOf = async (unit: string) => (await machine.attempt(`systemctl is-active ${unit}`)).stdout.trim();
-const assertReadable = async () =>
-  assert.equal(await machine.run('aws s3 cp s3://papers/plan -', CLIENT), 'attack at dawn\n');
+
+/** Creates a key in the custom key store, and stores an object under it. Both have the name `name`. */
+const writeInKeyStore = (name: string) =>
+  machine.run(
+    `lockholm key create ${name} --key-store vault
+    echo ${name} > papers/${name}
+    aws s3 cp papers/${name} s3://papers --sse aws:kms --sse-kms-key-id alias/${name}`,
+    CLIENT,
+  );
+
+/** Unlocks the custom key store, and compares the bucket with the folder `papers`. */
+async function assertReadable(): Promise<void> {
+  await machine.waitFor('lockholm key-store unlock vault', CLIENT);
+  await machine.run('rm -rf read; aws s3 sync s3://papers read; diff --recursive papers read', CLIENT);
+}
+
+/** Waits until the service's present process has logged that it serves this version. */
+const awaitVersion = (version: string) =>
+  machine.waitFor(`
+    invocation=$(systemctl show --property InvocationID --value lockholm)
+    journalctl _SYSTEMD_INVOCATION_ID=$invocation | grep 'Lockholm ${version} serves'`);
 
 test('the tarball stores an encrypted object', async () => {
   await machine.run(
@@ -66,27 +102,50 @@ test("the Debian package has the tarball's files, and starts nothing", async () 
   await machine.run('bash /srv/smoke.sh lockholm', { user: 'ana' });
 });
 
-test('an upgrade restarts the service, keeps the data, and names other processes', async () => {
+test('an upgrade from the previous release restarts the service, keeps the data, and names other processes', async () => {
   await machine.mount(network.createDisk(), '/mnt/backups');
   await machine.run(
-    `lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
+    `${INSTALL_PREVIOUS}
+    lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
       --seal /var/lib/lockholm-seal/seal --recovery-folder /var/lib/lockholm-recovery \\
       --jurisdiction DE --provider nobody
     systemctl enable --now lockholm
+    lockholm key-store create vault
     aws s3 mb s3://papers
-    echo 'attack at dawn' | aws s3 cp - s3://papers/plan --sse aws:kms
-    dpkg-deb --raw-extract /srv/release/*.deb next
-    sed -i 's/^Version: .*/Version: ${NEXT_VERSION}/' next/DEBIAN/control
-    sed -i 's/"version": ".*"/"version": "${NEXT_VERSION}"/' next/opt/lockholm/package.json
-    dpkg-deb -Znone --build next /srv/next.deb
+    mkdir papers
+    echo 'attack at dawn' > papers/plan
+    aws s3 cp papers/plan s3://papers --sse aws:kms
     systemd-run --unit other --service-type exec /opt/lockholm/libexec/node --eval 'setInterval(() => {}, 1e6)'`,
     CLIENT,
   );
+  await awaitVersion(PREVIOUS_VERSION);
+  await writeInKeyStore('before');
   const other = (await machine.run('systemctl show --property MainPID --value other')).trim();
-  const output = await machine.run('apt-get install --yes /srv/next.deb 2>&1; systemctl stop other');
+
+  await machine.run(guideBlock('lockholm.yaml-previous'));
+  const output = await machine.run(`exec 2>&1\n${UPGRADE}`);
+  await machine.run('systemctl stop other');
   assert.equal(/Restart their services: (.*)/.exec(output)?.[1], other);
-  await machine.waitFor(`journalctl --unit lockholm | grep 'Lockholm ${NEXT_VERSION} serves'`);
+  await awaitVersion(lockholmVersion());
   await assertReadable();
+  await machine.waitFor('lockholm key-store drill vault', CLIENT);
+  await writeInKeyStore('upgraded');
+  await machine.run('lockholm backup drill');
+});
+
+test('a rollback to the previous release and a second upgrade keep the data', async () => {
+  // apt asks before a downgrade.
+  await machine.run(guideBlock('sudo previous/opt/lockholm'), { input: 'y\n' });
+  await awaitVersion(PREVIOUS_VERSION);
+  // The release notes of 0.9.0 ask for this.
+  await machine.run('rm /var/lib/lockholm/data/spare-images/cluster-*');
+  await assertReadable();
+  await writeInKeyStore('rolled-back');
+
+  await machine.run(UPGRADE);
+  await awaitVersion(lockholmVersion());
+  await assertReadable();
+  await machine.waitFor('lockholm key-store drill vault', CLIENT);
 });
 
 test('removing and purging stop the service, and keep every file of the server', async () => {
@@ -102,7 +161,7 @@ test('removing and purging stop the service, and keep every file of the server',
 });
 
 test('a stopped service stays stopped through an installation and an upgrade, and then has its data', async () => {
-  const output = await machine.run(`${INSTALL}; apt-get install --yes /srv/next.deb`);
+  const output = await machine.run(`${INSTALL_PREVIOUS}; ${INSTALL}`);
   assert.match(output, /lockholm\.service is not running/);
   assert.equal(await stateOf('lockholm'), 'inactive');
   await machine.run('systemctl enable --now lockholm');
@@ -114,13 +173,13 @@ test('after an upgrade whose start has failed, a rollback leaves the stopped ser
   await machine.run(`
     printf '[Service]\\nExecStartPre=false\\n' | install -D --mode 644 /dev/stdin ${override}
     systemctl daemon-reload`);
-  assert.notEqual((await machine.attempt('dpkg --install /srv/next.deb')).code, 0);
+  assert.notEqual((await machine.attempt('dpkg --install /srv/release/*.deb')).code, 0);
   await machine.run(`
     systemctl stop lockholm
     systemctl reset-failed lockholm
     rm ${override}
     systemctl daemon-reload
-    ${INSTALL} --allow-downgrades`);
+    ${INSTALL_PREVIOUS}`);
   assert.equal(await stateOf('lockholm'), 'inactive');
   await machine.run('systemctl start lockholm');
   await assertReadable();

@@ -17,7 +17,7 @@ import { findModule } from '../../support/tokens.ts';
 import { logIn } from './hosts.ts';
 
 await requireMachines();
-await requirePrograms('softhsm2-util');
+await requirePrograms('dpkg-deb', 'softhsm2-util');
 const current = await readFile(await builtPackage());
 const network = await createNetwork(undefined, previousPackage());
 after(() => network[Symbol.asyncDispose]());
@@ -208,22 +208,30 @@ test('the server’s upgrade loses nothing, while its key host and the tenant’
   await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-previous; systemctl start lockholm-check');
 });
 
-/** Creates a key in each custom key store, stores an object under it, and verifies the audit log. */
-async function useKeyStores(suffix: string): Promise<void> {
-  await server.run(`lockholm key create device-${suffix} --key-store safe`, asOwner);
-  await tenant.run(`${CLIENT}
-    lockholm key create tenant-${suffix} --key-store vault --profile shop
-    for key in device-${suffix} tenant-${suffix}; do
-      name=\${key/-/_}-$(date +%s%3N)
-      s3 $url/papers/$name --request PUT --data $name --header x-amz-server-side-encryption:aws:kms \\
-        --header x-amz-server-side-encryption-aws-kms-key-id:alias/$key
-      echo $name >> written
-    done
-    lockholm audit verify --profile shop`);
-}
+/** Stores an object under the key that has this alias. */
+const writeUnder = (alias: string) =>
+  tenant.run(`${CLIENT}
+    name=${alias.replace('-', '_')}-$(date +%s%3N)
+    s3 $url/papers/$name --request PUT --data $name --header x-amz-server-side-encryption:aws:kms \\
+      --header x-amz-server-side-encryption-aws-kms-key-id:alias/${alias}
+    echo $name >> written`);
 
-test('both key stores take new keys, and the tenant’s older command verifies the audit log', () =>
-  useKeyStores('mixed'));
+test('the server’s key store passes its drill, and takes new keys', async () => {
+  // The drill exits with code 3 until the unlocked HSMs have replaced the previous release's backup.
+  await server.waitFor('lockholm key-store drill safe', asOwner);
+  await server.run('lockholm key create device-upgraded --key-store safe', asOwner);
+  await writeUnder('device-upgraded');
+});
+
+const CREATE_TENANT_KEY = 'lockholm key create tenant-upgraded --key-store vault --profile shop';
+
+test('the tenant’s key store refuses new keys until its host is upgraded, and the older command works', async () => {
+  const { code, stderr } = await tenant.attempt(CREATE_TENANT_KEY);
+  assert.equal(code, 1, stderr);
+  assert.match(stderr, /The host of the HSMs runs an earlier release, .* Upgrade it/);
+  await tenant.waitFor('lockholm key-store drill vault --profile shop');
+  await tenant.run('lockholm audit verify --profile shop');
+});
 
 test('the key host’s upgrade loses nothing, and its record of key usage has all keys', async (t) => {
   await keyHost.run(UNPACK);
@@ -234,14 +242,16 @@ test('the key host’s upgrade loses nothing, and its record of key usage has al
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
 });
 
-test('the upgrade of the tenant’s HSM host loses nothing', async (t) => {
+test('the upgrade of the tenant’s HSM host loses nothing, and its key store takes new keys again', async (t) => {
   await runOnTenantHost(UNPACK);
   await underWriters(t, async () => {
     await runOnTenantHost(SWAP);
     await unlockTenant();
   });
   await assertVersion(tenant, lockholmVersion());
-  await useKeyStores('upgraded');
+  await tenant.waitFor('lockholm key-store drill vault --profile shop');
+  await tenant.run(`${CREATE_TENANT_KEY}; lockholm audit verify --profile shop`);
+  await writeUnder('tenant-upgraded');
 });
 
 test('doctor finds no problem on any machine', async () => {
