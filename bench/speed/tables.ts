@@ -63,6 +63,11 @@ function warmUpCell(series: Series): string {
   return warmUps.every(({ isSteady }) => isSteady) ? range : `${range}\\*`;
 }
 
+function diskCell(series: Series): string {
+  const amounts = series.flatMap(({ diskMib }) => diskMib ?? []);
+  return amounts.length === 0 ? '' : `${formatRange(amounts, (mib) => mib.toLocaleString('en-US'))} MiB`;
+}
+
 /** The range of every figure over the runs. */
 function renderRanges(results: Results): string {
   const metrics = [throughput, medianLatency, p99Latency, cpuTime];
@@ -72,9 +77,11 @@ function renderRanges(results: Results): string {
       series[0].server,
       ...metrics.map((metric) => rangeCell(metric, series)),
       warmUpCell(series),
+      diskCell(series),
     ]),
   );
-  return renderTable(['Workload', 'Server', ...metrics.map(({ title }) => title), 'Warm-up steps'], rows);
+  const titles = metrics.map(({ title }) => title);
+  return renderTable(['Workload', 'Server', ...titles, 'Warm-up steps', 'Read from disk'], rows);
 }
 
 /** The table of the sizing guide: the production server, with SSE-KMS for objects. */
