@@ -72,6 +72,23 @@ test('marking an HSM as lost names the keys whose deletion could still be cancel
   }
 });
 
+test('a cluster does not pass for unused while the rows of its keys are damaged', async (t) => {
+  const { run, answers } = withCluster(t);
+  const markLost = async (comparison: { MissingKeys?: number }) => {
+    const Image = {
+      BackupId: 'backup-a',
+      Created: 0,
+      Target: 'server',
+      Part: Buffer.alloc(0),
+      ...comparison,
+    };
+    answers.GetHsmImage = { KeyIds: [], NewerKeyIds: [], HsmMissingKeyIds: [], Image };
+    return (await run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr;
+  };
+  assert.match(await markLost({ MissingKeys: 0 }), /no key store uses keys/);
+  assert.match(await markLost({}), /NOT CHECKED/);
+});
+
 test('an HSM can be given up although the backup cannot be read', async (t) => {
   const { run, answers, calls } = withCluster(t);
   answers.GetHsmImage = new ApiFailure(400, 'ConflictException');

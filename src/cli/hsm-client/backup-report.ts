@@ -47,6 +47,9 @@ export function keysText({ keys, missingKeys: missing }: KeyComparison, device?:
     device === undefined
       ? ''
       : `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools. The HSMs also need a record of each key. `;
+  // Without keys to compare, a backup is not checked only if a damaged row may belong to a key.
+  if (keys.length === 0 && missing === undefined)
+    return `${where}That backup is NOT CHECKED for KMS keys, because the server's record of a key or a key store is damaged.`;
   if (keys.length === 0)
     return `${where}No KMS keys were compared with that backup, because no key store uses keys in this cluster.`;
   if (missing === undefined)
