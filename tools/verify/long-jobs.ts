@@ -38,6 +38,7 @@ const LONG_FILES = [
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.7.0.system.test.ts',
   'test/system/fixtures/0.8.0.system.test.ts',
+  'test/system/fixtures/0.9.0.system.test.ts',
   'test/system/listing-memory.system.test.ts',
   'test/system/migrate/seaweedfs.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
