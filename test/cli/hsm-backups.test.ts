@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { HsmImage } from '../../src/base/aws/shapes/lockholm.ts';
+import type { BackupReport, HsmImage } from '../../src/base/aws/shapes/lockholm.ts';
 import { decryptBytes } from '../../src/base/crypto/age.ts';
 import { openBackup } from '../../src/cli/commands/key-store/open-backup.ts';
 import type { ClusterSecrets } from '../../src/cli/commands/key-store/secrets.ts';
@@ -48,15 +48,16 @@ interface Given extends Partial<ClusterSecrets> {
   readonly pages?: readonly HsmImage[];
   readonly clusterId?: string;
   readonly from?: string;
+  readonly compared?: Partial<BackupReport>;
 }
 
-function open({ pages = [image], clusterId = vectors.clusterId, from, ...changed }: Given) {
+function open({ pages = [image], clusterId = vectors.clusterId, from, compared, ...changed }: Given) {
   const [first, ...left] = pages;
   const api = { call: async () => ({ Image: left.shift(), Backups: [] }) };
   return openBackup(
     api as never,
     clusterId,
-    { ...report, ...(first && { Image: first }) },
+    { ...report, ...compared, ...(first && { Image: first }) },
     { ...secrets, ...changed },
     from,
   );
@@ -76,6 +77,14 @@ test('a backup is opened from the server or from a folder, and the keys that it 
     assert.equal(keysText(opened), 'That backup LACKS 1 of 1 KMS keys: new.');
     assert.match(keysText({ ...opened, missingKeys: [] }), /has every KMS key/);
   }
+});
+
+test('a backup that the client opens is not checked while a damaged row may hide a KMS key', async () => {
+  const opened = await open({ compared: { KeyIds: [], IsPartial: true } });
+  assert.equal(opened.missingKeys, undefined);
+  assert.match(keysText(opened), /NOT CHECKED.*damaged/);
+  const lacking = await open({ compared: { IsPartial: true } });
+  assert.match(keysText(lacking), /LACKS 1 of 1 KMS keys: new\..*damaged/);
 });
 
 test('a backup without a list of its keys is called neither complete nor lacking', () => {

@@ -74,19 +74,19 @@ test('marking an HSM as lost names the keys whose deletion could still be cancel
 
 test('a cluster does not pass for unused while the rows of its keys are damaged', async (t) => {
   const { run, answers } = withCluster(t);
-  const markLost = async (comparison: { MissingKeys?: number }) => {
+  const markLost = async (IsPartial: boolean) => {
     const Image = {
       BackupId: 'backup-a',
       Created: 0,
       Target: 'server',
       Part: Buffer.alloc(0),
-      ...comparison,
+      ...(!IsPartial && { MissingKeys: 0 }),
     };
-    answers.GetHsmImage = { KeyIds: [], NewerKeyIds: [], HsmMissingKeyIds: [], Image };
+    answers.GetHsmImage = { KeyIds: [], IsPartial, NewerKeyIds: [], HsmMissingKeyIds: [], Image };
     return (await run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr;
   };
-  assert.match(await markLost({ MissingKeys: 0 }), /no key store uses keys/);
-  assert.match(await markLost({}), /NOT CHECKED/);
+  assert.match(await markLost(false), /no key store uses keys/);
+  assert.match(await markLost(true), /NOT CHECKED/);
 });
 
 test('an HSM can be given up although the backup cannot be read', async (t) => {

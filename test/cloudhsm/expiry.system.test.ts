@@ -113,12 +113,19 @@ test('an image that the HSMs may not replace is marked as kept, for the custody 
   assert.deepEqual(images, [{ ...made[0], isKept: true }]);
 });
 
+async function readReport() {
+  const stored = await parts.clusters.get(PLACE, id);
+  const bound = getHsmImage.bind({ rows: hsm.rows, cloudHsm: parts }, '');
+  return bound.run({ ClusterId: id }, newCall(), () => stored);
+}
+
 test('a damaged row keeps an image, and is not reported as a loss of the HSMs', async () => {
   const { keyId, lose } = await createKey();
   const { images: made } = await takeImages([]);
   await lose();
   await damageRow(hsm, 'key', `${prefix}/${keyId}`);
   const { images, stale } = await takeImages(made);
+  const report = await readReport();
   const related = { ...(await parts.clusters.get(PLACE, id))?.value, id: 'cluster-22222222222' };
   await overwriteRow(hsm.rows, 'hsm-cluster', `${prefix}/${related.id}`, {
     ...related,
@@ -132,6 +139,7 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
   await hsm.store.commit({ delete: [{ table, id: row, version }] });
   assert.equal(images[0]?.backupId, made[0]?.backupId);
   assert.match(stale[0]?.problem ?? '', /damaged/);
+  assert.partialDeepStrictEqual(report, { IsPartial: true });
   assert.equal(afterMove.images[0]?.backupId, made[0]?.backupId, 'also if the store uses a related cluster');
 });
 
@@ -151,9 +159,7 @@ test('a restore names a newer backup that cannot be read and has further keys', 
   t.after(() => {
     parts.images.repository = undefined;
   });
-  const stored = await parts.clusters.get(PLACE, id);
-  const bound = getHsmImage.bind({ rows: hsm.rows, cloudHsm: parts }, '');
-  const report = await bound.run({ ClusterId: id }, newCall(), () => stored);
+  const report = await readReport();
   assert.partialDeepStrictEqual(report, { Image: { MissingKeys: 0 }, UnreadBackupId: image.backupId });
   assert.partialDeepStrictEqual(report, { PendingDeletion: { KeyIds: [keyId], NewerKeyIds: [keyId] } });
 });

@@ -5,12 +5,20 @@ import type * as model from '@lockholm/base/aws/shapes/lockholm';
 export interface KeyComparison {
   /** The IDs of the key store's KMS keys, except those that are scheduled for deletion. */
   readonly keys: readonly string[];
-  /** Those that the backup lacks, or undefined if that is not checked. */
+  /** Whether `keys` may omit a key, because a row of the server's database is damaged. */
+  readonly isPartial: boolean;
+  /** The keys that the backup lacks, or undefined if that is not checked. */
   readonly missingKeys: readonly string[] | undefined;
 }
 
-export const comparisonIn = ({ KeyIds, NewerKeyIds, Image }: model.BackupReport): KeyComparison => ({
+export const comparisonIn = ({
+  KeyIds,
+  NewerKeyIds,
+  Image,
+  IsPartial,
+}: model.BackupReport): KeyComparison => ({
   keys: KeyIds,
+  isPartial: IsPartial === true,
   missingKeys: Image?.MissingKeys === undefined ? undefined : NewerKeyIds,
 });
 
@@ -38,18 +46,20 @@ export const pendingText = (lacks: string, keys: readonly string[] = []): string
     ? ''
     : ` ${lacks} these KMS keys, which are scheduled for deletion: ${namedKeys(keys)}. If you still need one, cancel its deletion first, and run this command again.`;
 
+const DAMAGED_ROW =
+  "the server's record of a key or a key store is damaged. The operator can find that record with: lockholm admin scrub";
+
 /**
  * Describes which KMS keys a backup has. For a key in the hardware HSM `device`, the backup has only a
  * record, which the HSMs need in order to use the key.
  */
-export function keysText({ keys, missingKeys: missing }: KeyComparison, device?: string): string {
+export function keysText({ keys, isPartial, missingKeys: missing }: KeyComparison, device?: string): string {
   const where =
     device === undefined
       ? ''
       : `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools. The HSMs also need a record of each key. `;
-  // Without keys to compare, a backup is not checked only if a damaged row may belong to a key.
-  if (keys.length === 0 && missing === undefined)
-    return `${where}That backup is NOT CHECKED for KMS keys, because the server's record of a key or a key store is damaged.`;
+  if (isPartial && missing === undefined)
+    return `${where}That backup is NOT CHECKED for KMS keys, because ${DAMAGED_ROW}`;
   if (keys.length === 0)
     return `${where}No KMS keys were compared with that backup, because no key store uses keys in this cluster.`;
   if (missing === undefined)
@@ -57,5 +67,6 @@ export function keysText({ keys, missingKeys: missing }: KeyComparison, device?:
   if (missing.length === 0)
     return `${where}That backup has ${device ? 'the record of ' : ''}every KMS key of the store (${keys.length}).`;
   const lacking = `${missing.length} of ${keys.length} KMS keys: ${namedKeys(missing)}`;
-  return `${where}That backup LACKS ${device ? 'the records of ' : ''}${lacking}.`;
+  const further = isPartial ? ` It may lack further keys, because ${DAMAGED_ROW}` : '';
+  return `${where}That backup LACKS ${device ? 'the records of ' : ''}${lacking}.${further}`;
 }

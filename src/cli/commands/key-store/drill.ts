@@ -46,7 +46,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   await requireNoRelatedKeys(api, clusterId, report);
   const secrets = await findClusterSecrets(clusterId, name, options);
   const backup = await openBackup(api, clusterId, report, secrets, options.from);
-  const { id, source, keys, missingKeys, isUnopened } = backup;
+  const { id, source, keys, missingKeys, isPartial, isUnopened } = backup;
   const { HsmMissingKeyIds, Problem } = report;
   const device = deviceOf(await describeCluster(api, clusterId));
   const comparison = [
@@ -76,7 +76,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   if (missingKeys?.length) throw new Failure([...lines, renew].join('\n'));
   if (missingKeys === undefined || isUnopened) {
     process.exitCode = EXIT_INCOMPLETE;
-    lines.push(`A backup can be checked if a host of this release has made it. ${renew}`);
+    if (!isPartial) lines.push(`A backup can be checked if a host of this release has made it. ${renew}`);
   }
   if (!options.json) print(lines.join('\n'));
 }

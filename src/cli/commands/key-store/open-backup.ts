@@ -163,7 +163,8 @@ async function openBestFile(
   secrets: ClusterSecrets,
   report: model.BackupReport,
 ): Promise<OpenedBackup> {
-  let best: Awaited<ReturnType<typeof openWhole>> | undefined;
+  const countMissing = ({ missingKeys = [] }: OpenedBackup) => missingKeys.length;
+  let best: OpenedBackup | undefined;
   for (const file of files) {
     try {
       const opened = await openWhole(
@@ -172,11 +173,11 @@ async function openBestFile(
         secrets,
         report,
       );
-      if (opened.missingKeys.length < (best?.missingKeys.length ?? Infinity)) best = opened;
+      if (best === undefined || countMissing(opened) < countMissing(best)) best = opened;
     } catch (error) {
       if (best === undefined || !(error instanceof Failure)) throw error;
     }
-    if (best?.missingKeys.length === 0) break;
+    if (best !== undefined && countMissing(best) === 0) break;
   }
   return assertDefined(best, 'backup');
 }
@@ -191,8 +192,8 @@ async function openWhole(
   found: Found,
   clusterId: string,
   secrets: ClusterSecrets,
-  { KeyIds: keys, PendingDeletion: pending }: model.BackupReport,
-): Promise<OpenedBackup & { readonly missingKeys: readonly string[] }> {
+  { KeyIds: keys, IsPartial: isPartial = false, PendingDeletion: pending }: model.BackupReport,
+): Promise<OpenedBackup> {
   const { source, blob } = found;
   const code = await secrets.unlockCode();
   const backup = explainingErrors(source, clusterId, () => {
@@ -211,11 +212,13 @@ async function openWhole(
     throw new Failure(`The password is not the one that ${secrets.user} of ${clusterId} has in ${source}.`);
   // KMS's keys belong to the HSM user `kmsuser`, and their labels are the KMS key IDs.
   const labels = new Set(backup.keys.flatMap(({ label, owner }) => (owner === 'kmsuser' ? label : [])));
+  const missing = keys.filter((id) => !labels.has(id));
   return {
     ...found,
     trustAnchor: backup.trustAnchor,
     keys,
-    missingKeys: keys.filter((id) => !labels.has(id)),
+    isPartial,
+    missingKeys: isPartial && missing.length === 0 ? undefined : missing,
     missingPendingKeys: pending?.KeyIds.filter((id) => !labels.has(id)) ?? [],
   };
 }

@@ -67,6 +67,7 @@ export const getHsmImage = operation('GetHsmImage', {
     const Problem = parts.images.whyNotBackedUp(cluster);
     return {
       KeyIds: idsOf(needed.keys),
+      ...(needed.isPartial && { IsPartial: true }),
       NewerKeyIds: idsOf(backup?.missing ?? needed.keys),
       HsmMissingKeyIds: idsOf(missing),
       CompleteHsmIds: complete,

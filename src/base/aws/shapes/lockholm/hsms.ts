@@ -75,6 +75,7 @@ export type HsmImage = ValueOf<typeof hsmImage>;
 const backupReport = structure(
   {
     KeyIds: doc(listOf(text), 'The KMS keys, except those that are scheduled for deletion.'),
+    IsPartial: doc(flag, 'Set if KeyIds may omit a key, because a row of the database is damaged.'),
     NewerKeyIds: doc(listOf(text), 'Those that the backup is not known to have.'),
     HsmMissingKeyIds: doc(listOf(text), 'Those that the HSMs are known to lack.'),
     CompleteHsmIds: doc(listOf(hsmResourceId), 'The HSMs that are known to have all of KeyIds.'),
@@ -106,6 +107,7 @@ const backupReport = structure(
     Problem: doc(text, "Why new keys do not reach the server's backup."),
   },
   [
+    'IsPartial',
     'CompleteHsmIds',
     'PendingDeletion',
     'Image',

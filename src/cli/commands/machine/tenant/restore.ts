@@ -211,11 +211,12 @@ const clustersWithoutHsms = async (api: ApiClient): Promise<readonly model.Machi
  */
 async function requireNoBetterFile({ api, clusterId, backup }: RestorePlan, data: string): Promise<void> {
   if (backup?.blob === undefined || !isBackupId(backup.id)) return;
-  const { id, blob, source, missingKeys = [], missingPendingKeys } = backup;
+  const { id, blob, source, isPartial, missingKeys = [], missingPendingKeys } = backup;
   const lacking = [...missingKeys, ...missingPendingKeys];
   const folder = hsmBackupsPath(data);
   const path = join(folder, id);
-  if (lacking.length === 0 || !existsSync(path) || blob.equals(await readFile(path))) return;
+  const isComplete = lacking.length === 0 && !isPartial;
+  if (isComplete || !existsSync(path) || blob.equals(await readFile(path))) return;
   const report = await readReport(api, clusterId, id);
   if (report instanceof ApiFailure) {
     // The server has found that the file is damaged.
@@ -223,7 +224,8 @@ async function requireNoBetterFile({ api, clusterId, backup }: RestorePlan, data
     throw report;
   }
   const alsoLacking = new Set([...report.NewerKeyIds, ...(report.PendingDeletion?.NewerKeyIds ?? [])]);
-  if (report.Image?.MissingKeys !== undefined && lacking.every((key) => alsoLacking.has(key))) return;
+  const isCompared = !isPartial && report.Image?.MissingKeys !== undefined;
+  if (isCompared && lacking.every((key) => alsoLacking.has(key))) return;
   throw new Failure(
     `Nothing was changed, because ${source} would overwrite ${path}, which may have further KMS keys. ` +
       `To restore that file, use --from ${quoteForShell(folder)}. Otherwise move it to another folder.`,
