@@ -214,7 +214,7 @@ test('a failed key store and an altered HSM fire their alerts', async () => {
   await Promise.all([
     fires('HsmTampered'),
     fires('HsmUnavailable'),
-    holds('lockholm_hsms{state="zeroized"} == 1'),
+    holds('lockholm_hsms{state="halted"} == 1'),
   ]);
   assert.match(log, /"level":"error".*hsm-tampered/);
   // After their restarts, neither the HSM nor the API process has the tampering in memory.
@@ -226,7 +226,7 @@ test('a failed key store and an altered HSM fire their alerts', async () => {
   await waitFor('degraded', async () => /^200.*"degraded".*altered/.test(await get('/readyz')));
   assert.doesNotMatch(await (await fetch(`${server.endpoint}/healthz`)).text(), /"ok"|hsm-/);
   assert.deepEqual(await events('HsmTampered', '000000000000'), [
-    { clusterId: id, hsmId: hsm, tampering: 'altered', state: 'zeroized' },
+    { clusterId: id, hsmId: hsm, tampering: 'altered', state: 'halted' },
   ]);
   await tenant.deleteHsm(id, hsm);
   await ends('HsmTampered');
