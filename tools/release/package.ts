@@ -18,7 +18,7 @@ import { debianFileName, writeDebianPackage } from './debian.ts';
 import { billOfMaterials, licenceNotices, shippedLibraries } from './dependencies.ts';
 import { ARCHITECTURES, type Architecture, fetchLockedNode } from './locked-node.ts';
 
-const { name, version, description, license, type, bin, exports, files } = JSON.parse(
+const { name, version, description, license, repository, type, bin, exports, files } = JSON.parse(
   readFileSync(inRoot('package.json'), 'utf8'),
 );
 const release = `${name}-${version}`;
@@ -37,19 +37,26 @@ const isProjectFile = (path: string): boolean =>
   !ignored.ignores(relative(root, path) + (statSync(path).isDirectory() ? '/' : ''));
 
 /** Archives the folder. Its manifest has no dependencies and no scripts, so an install only unpacks it. */
-async function pack(folder: string, requirements: object, target: string, level: string) {
+async function pack(
+  folder: string,
+  requirements: object,
+  target: string,
+  level: string,
+  layout: 'npm' | 'folder',
+) {
   console.log(`Writing ${target} ...`);
   writeJson(join(folder, 'package.json'), {
     name,
     version,
     description,
     license,
+    repository,
     type,
     bin,
     exports,
     ...requirements,
   });
-  const args = [inRoot('tools/release/archive.ts'), folder, target, level];
+  const args = [inRoot('tools/release/archive.ts'), folder, target, level, layout];
   const { code, output } = await run(pinnedNode, args, { capture: true });
   if (code !== 0) throw new Failure(`${target} could not be written:\n${output}`);
 }
@@ -67,7 +74,7 @@ async function assemble(folder: string) {
 async function writeNpmPackage(folder: string, { out, level }: Options) {
   const file = `${release}-without-node.tgz`;
   writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices(shippedLibraries()));
-  await pack(folder, { engines: { node: '>=26' } }, join(out, file), level);
+  await pack(folder, { engines: { node: '>=26' } }, join(out, file), level, 'npm');
   return file;
 }
 
@@ -77,7 +84,7 @@ async function writeLinuxPackages(folder: string, arch: Architecture, { out, lev
   const shipped = [...shippedLibraries(), node];
   cpSync(join(node.path, 'bin', 'node'), join(folder, 'libexec', 'node'));
   writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices(shipped));
-  await pack(folder, { os: ['linux'], cpu: [arch] }, join(out, tarballName(arch)), level);
+  await pack(folder, { os: ['linux'], cpu: [arch] }, join(out, tarballName(arch)), level, 'folder');
   const sbom = `${release}-linux-${arch}.cdx.json`;
   writeJson(join(out, sbom), billOfMaterials({ name, version, license }, shipped));
   if (!hasDebian) return [tarballName(arch), sbom];

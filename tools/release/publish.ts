@@ -101,6 +101,7 @@ function buildTwice(commit: string): string {
   using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-release-'));
   const build = (name: string, TZ: string, umask: string) => {
     const cwd = join(folder.path, name);
+    console.log(`Building the packages in ${cwd}, which takes a few minutes ...`);
     const steps = `umask ${umask}; git clone -q --no-checkout "$1" "$2"; cd "$2"; git checkout -q "$3"; npm run package`;
     run('sh', ['-ec', steps, 'sh', process.cwd(), cwd, commit], {
       stdio: 'inherit',

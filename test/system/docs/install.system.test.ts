@@ -138,6 +138,12 @@ test('the package has the examples, but nothing that running them has left in th
   assert.deepEqual(names.match(/tfstate|node_modules/g), null);
 });
 
+test('the npm package has the layout of npm pack: only files, in the folder package', () => {
+  const names = execFileSync('tar', ['-tzf', inRelease('without-node.tgz')], { encoding: 'utf8' });
+  const others = names.split('\n').filter((name) => name !== '' && !/^package\/.*[^/]$/.test(name));
+  assert.deepEqual(others, []);
+});
+
 test('the bill of materials has every dependency and Node', () => {
   const { components }: { components: Record<string, string>[] } = JSON.parse(
     readFileSync(inRelease(`${process.arch}.cdx.json`), 'utf8'),
