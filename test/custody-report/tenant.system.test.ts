@@ -15,6 +15,7 @@ import { configSection, credentialsSection } from '../../src/operator/accounts/a
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';
+import { NODES_DATABASE } from '../support/one-server.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
@@ -243,8 +244,10 @@ test('the overview opens with ranked findings, and has the parties, their jurisd
   const { stdout } = await server.custody('report');
   assert.match(
     stdout,
-    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law.*Seal stored with the data/s,
+    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law/s,
   );
+  // The nodes' seal is outside their data folders.
+  if (NODES_DATABASE === undefined) assert.match(stdout, /under BR law.*Seal stored with the data/s);
   assert.doesNotMatch(stdout, /\$\d/);
   const report = await server.report();
   const { columns } = overviewOf(report.subjects);

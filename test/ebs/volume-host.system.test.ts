@@ -33,6 +33,7 @@ import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { waitFor } from '../support/polling.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
@@ -41,6 +42,7 @@ import { listPoolFiles, startVolumeHost } from '../support/volume-host.ts';
 
 allowOnDemandBackups();
 
+await fileNeedsOneServer('starts its own nodes, without a bucket');
 await requirePrograms('postgres', 'nbdcopy');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-volume-host-'));
 const path = (...names: string[]) => join(folder, ...names);

@@ -7,6 +7,7 @@ import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
+import { needsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { ARN, TRUST } from '../calls.ts';
@@ -227,8 +228,12 @@ test('the printed steps end a self-renewing session from a key that the removed 
   assert.ok(await works(await signIn('ana')));
 });
 
-test('a search of a stopped server’s log also covers earlier addresses', async () => {
-  await server.stop();
-  const lines = await run(undefined, 'audit tail --event PutObject --who kim.lee@example.com');
-  assert.equal(lines.trim().split('\n').length, 2, lines);
-});
+test(
+  'a search of a stopped server’s log also covers earlier addresses',
+  needsOneServer('reads the log in the data folder'),
+  async () => {
+    await server.stop();
+    const lines = await run(undefined, 'audit tail --event PutObject --who kim.lee@example.com');
+    assert.equal(lines.trim().split('\n').length, 2, lines);
+  },
+);

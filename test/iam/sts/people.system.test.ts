@@ -9,6 +9,7 @@ import { lockholm } from '../../support/command-line.ts';
 import { apiOf, consoleUrlOf } from '../../support/console.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
+import { needsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
 import { xksCaller } from '../../support/xks.ts';
 import { ARN, callsOf, TRUST } from '../calls.ts';
@@ -311,24 +312,32 @@ test('one command ends all that a leaver has, except the keys that are kept', as
   for (const each of ended) assert.equal(await works(each), false);
 });
 
-test('the log names a leaver who tries again, but only if it is proven, and not without limit', async () => {
-  const token = await tokenOf('lea');
-  const session = credentialsIn(await exchange(token));
-  const key = await createKey(session, 'of-lea');
-  await remove('lea');
-  const refused = async () => {
-    const text = await call(undefined, 'lockholm:ListEvents', { Filter: { Person: 'lea@example.com' } });
-    const events: model.LogEvent[] = JSON.parse(text).Events;
-    return events.flatMap(({ Name, Record }) => (JSON.parse(Record).errorCode ? Name : []));
-  };
-  for (const each of [session, key]) await works({ ...each, secretAccessKey: 'forged' });
-  assert.deepEqual(await refused(), []);
-  for (const each of [session, key]) await works(each);
-  await exchange(token);
-  assert.deepEqual(await refused(), ['AssumeRoleWithWebIdentity', 'GetCallerIdentity', 'GetCallerIdentity']);
-  for (let count = 0; count < 40; count++) assert.equal(await works(session), false);
-  assert.ok((await refused()).length < 30);
-});
+test(
+  'the log names a leaver who tries again, but only if it is proven, and not without limit',
+  needsOneServer('counts on the limit of one process'),
+  async () => {
+    const token = await tokenOf('lea');
+    const session = credentialsIn(await exchange(token));
+    const key = await createKey(session, 'of-lea');
+    await remove('lea');
+    const refused = async () => {
+      const text = await call(undefined, 'lockholm:ListEvents', { Filter: { Person: 'lea@example.com' } });
+      const events: model.LogEvent[] = JSON.parse(text).Events;
+      return events.flatMap(({ Name, Record }) => (JSON.parse(Record).errorCode ? Name : []));
+    };
+    for (const each of [session, key]) await works({ ...each, secretAccessKey: 'forged' });
+    assert.deepEqual(await refused(), []);
+    for (const each of [session, key]) await works(each);
+    await exchange(token);
+    assert.deepEqual(await refused(), [
+      'AssumeRoleWithWebIdentity',
+      'GetCallerIdentity',
+      'GetCallerIdentity',
+    ]);
+    for (let count = 0; count < 40; count++) assert.equal(await works(session), false);
+    assert.ok((await refused()).length < 30);
+  },
+);
 
 test('another account ends only what a person has there', async () => {
   const AccountId = '111122223333';
@@ -386,17 +395,21 @@ test('the status reports that the provider has lost its client', async () => {
   assert.equal((await callOperator(server.data, 'GetStatus', {})).SignIn, 'no-client');
 });
 
-test('a server for tests ends the sessions of a removed person too', async (t) => {
-  const dev = await startServer({ args: ['--dev', ...SIGN_IN] });
-  t.after(() => dev.stop());
-  const toDev = anyCaller(dev);
-  const AssumeRolePolicyDocument = policyOf(trustOf(inGroup('admins')));
-  succeeded(await toDev('iam:CreateOpenIDConnectProvider', PROVIDER));
-  succeeded(await toDev('iam:CreateRole', { RoleName: 'admins', AssumeRolePolicyDocument }));
-  const credentials = credentialsIn(await exchange(await tokenOf('ana'), undefined, dev));
-  const whoAmI = () => toDev('sts:GetCallerIdentity', {}, { credentials });
-  assert.match(succeeded(await whoAmI()), /ana@example\.com/);
-  const [{ Id }] = JSON.parse(succeeded(await toDev('lockholm:ListPeople'))).People;
-  succeeded(await toDev('lockholm:RemovePerson', { Id }));
-  assert.equal((await whoAmI()).status, 403);
-});
+test(
+  'a server for tests ends the sessions of a removed person too',
+  needsOneServer('uses --dev'),
+  async (t) => {
+    const dev = await startServer({ args: ['--dev', ...SIGN_IN] });
+    t.after(() => dev.stop());
+    const toDev = anyCaller(dev);
+    const AssumeRolePolicyDocument = policyOf(trustOf(inGroup('admins')));
+    succeeded(await toDev('iam:CreateOpenIDConnectProvider', PROVIDER));
+    succeeded(await toDev('iam:CreateRole', { RoleName: 'admins', AssumeRolePolicyDocument }));
+    const credentials = credentialsIn(await exchange(await tokenOf('ana'), undefined, dev));
+    const whoAmI = () => toDev('sts:GetCallerIdentity', {}, { credentials });
+    assert.match(succeeded(await whoAmI()), /ana@example\.com/);
+    const [{ Id }] = JSON.parse(succeeded(await toDev('lockholm:ListPeople'))).People;
+    succeeded(await toDev('lockholm:RemovePerson', { Id }));
+    assert.equal((await whoAmI()).status, 403);
+  },
+);
