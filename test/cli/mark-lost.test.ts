@@ -87,6 +87,8 @@ test('a cluster does not pass for unused while the rows of its keys are damaged'
   };
   assert.match(await markLost(false), /no key store uses keys/);
   assert.match(await markLost(true), /NOT CHECKED/);
+  answers.GetHsmImage = { KeyIds: [], IsPartial: true, NewerKeyIds: [], HsmMissingKeyIds: [] };
+  assert.match((await run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, /KMS keys: 0 or more/);
 });
 
 test('an HSM can be given up although the backup cannot be read', async (t) => {

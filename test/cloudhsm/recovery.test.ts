@@ -138,7 +138,7 @@ test('a new HSM needs a source of keys, and must be within the limit of its acco
 });
 
 /** Returns MarkHsmHostLost for a server on which each of the accounts has HSMs on a lost and a live host. */
-function hostLossFor(accounts: readonly string[], keyStores: object = noStores) {
+function hostLossFor(accounts: readonly string[], keyStores: object = noStores, host: object = {}) {
   const ids = ['lost', 'alive'];
   const clusters = accounts.map((account) => ({
     value: {
@@ -151,7 +151,7 @@ function hostLossFor(accounts: readonly string[], keyStores: object = noStores) 
   }));
   return markHsmHostLost({
     clusters: { everywhere: () => clusters },
-    host: { remote: [{ machineId: 'alive' }], markedLost: new Set(), state: () => undefined },
+    host: { remote: [{ machineId: 'alive' }], markedLost: new Set(), state: () => undefined, ...host },
     keyStores,
     images: { newestOf: () => undefined },
     machines: { load: async () => undefined },
@@ -173,6 +173,24 @@ test('the loss of a host mentions the keys whose deletion could still be cancell
   });
   const output = await operation.run({ Host: 'lost', DryRun: true }, newCall(), null);
   assert.match(JSON.stringify(output), /may lose KMS keys that are scheduled for deletion/);
+});
+
+test('the loss of a host promises no KMS keys while a damaged row may hide one', async () => {
+  const listing = {
+    state: (id: string) => (id === 'hsm-alive' ? 'active' : undefined),
+    listsKeys: () => true,
+    call: async () => ({ handles: new Uint8Array() }),
+  };
+  const describe = async (isPartial: boolean) => {
+    const keyStores = {
+      all: async () => [{ value: { clusterId: cluster.id } }],
+      keys: { neededBy: async () => ({ keys: [], isPartial }) },
+    };
+    const operation = hostLossFor(['000000000000'], keyStores, listing);
+    return JSON.stringify(await operation.run({ Host: 'lost', DryRun: true }, newCall(), null));
+  };
+  assert.match(await describe(false), /keeps its KMS keys/);
+  assert.match(await describe(true), /could not be checked/);
 });
 
 test('the tenants of a lost host get its event and its approval, which name none of them', async () => {

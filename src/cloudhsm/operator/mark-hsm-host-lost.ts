@@ -118,7 +118,7 @@ async function describeOutcome(
       ? ''
       : ', but may lose KMS keys that are scheduled for deletion';
   if (lost.length < cluster.hsms.length && missing.length === 0)
-    return list === undefined
+    return list === undefined || needed.isPartial
       ? `keeps HSMs on other machines, whose keys could not be checked${pendingCaveat(list)}`
       : `keeps its KMS keys on other machines${pendingCaveat(list)}`;
   const image = parts.images.newestOf(cluster.id);

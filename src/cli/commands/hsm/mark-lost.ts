@@ -99,9 +99,10 @@ export async function lossText(api: ApiClient, ClusterId: string, lost: readonly
 function backupLossText(ClusterId: string, found: model.BackupReport | ApiFailure): string {
   if (found instanceof ApiFailure)
     return `The backup of ${ClusterId} could not be checked, so assume that it LOSES every key. ${found.message}`;
-  const { Image, KeyIds, PendingDeletion } = found;
+  const { Image, KeyIds, IsPartial, PendingDeletion } = found;
+  const count = IsPartial ? `${KeyIds.length} or more, because a record is damaged` : KeyIds.length;
   if (Image === undefined)
-    return `${ClusterId} has no backup, so it LOSES every key (KMS keys: ${KeyIds.length}).${pendingText('It also loses', PendingDeletion?.NewerKeyIds)}`;
+    return `${ClusterId} has no backup, so it LOSES every key (KMS keys: ${count}).${pendingText('It also loses', PendingDeletion?.NewerKeyIds)}`;
   const changes = `${ClusterId} loses all changes since ${sourceText(Image)}.`;
   const needsCopy =
     ' That backup cannot be reached, so unless you have a copy of its file, every key is LOST.';
