@@ -11,7 +11,7 @@ export const WITHOUT_BACKUP = 'Lockholm, no backup';
 export const DEVELOPMENT = 'Lockholm, test server';
 
 /** A configuration of Lockholm, and the servers that do the same job. */
-export interface Pairing {
+interface Pairing {
   readonly title: string;
   readonly ours: string;
   readonly peers: readonly string[];

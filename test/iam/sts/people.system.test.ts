@@ -1,99 +1,43 @@
 /** A person is a verified fact, and a leaver is out: docs/internals/decisions/sign-in.md. */
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import type * as model from '../../../src/base/aws/shapes/lockholm.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
-import { lockholm } from '../../support/command-line.ts';
 import { apiOf, consoleUrlOf } from '../../support/console.ts';
-import { freeAddress } from '../../support/free-address.ts';
-import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { needsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
 import { xksCaller } from '../../support/xks.ts';
-import { ARN, callsOf, TRUST } from '../calls.ts';
-
-const provider = await startOidcIssuer();
-const issuer = `${provider.url}/honest`;
-const NAME = issuer.replace('http://', '');
-const SIGN_IN = [`--sign-in=${issuer}`, '--sign-in-client=lockholm'];
-const xksAddress = await freeAddress();
-const server = await startServer({
-  args: [...SIGN_IN, '--console-listen=127.0.0.1:0', `--xks-listen=${xksAddress}`],
-});
-after(async () => {
-  await server.stop();
-  provider.stop();
-});
-
-type Credentials = ReturnType<typeof credentialsIn>;
-const send = anyCaller(server);
-const iam = callsOf(send, 'iam');
-const call = async (credentials: Credentials | undefined, action: string, input: object = {}) =>
-  succeeded(await send(action, input, credentials && { credentials }));
-const works = async (credentials: Credentials) =>
-  (await send('sts:GetCallerIdentity', {}, { credentials })).status === 200;
-const command = (...args: string[]) => lockholm([...args, '--data', server.data]);
-
-const PolicyArn = 'arn:aws:iam::aws:policy/AdministratorAccess';
-const PROVIDER = { Url: `https://${NAME}`, ClientIDList: ['lockholm', 'other'] };
-const trustOf = (Condition: object, account = ARN) => ({
-  Effect: 'Allow',
-  Action: 'sts:AssumeRoleWithWebIdentity',
-  Principal: { Federated: `${account}:oidc-provider/${NAME}` },
-  Condition,
-});
-const inGroup = (group: string) => ({ 'ForAnyValue:StringEquals': { [`${NAME}:groups`]: group } });
-
-async function createRole(RoleName: string, statements: readonly object[], as?: Credentials) {
-  const AssumeRolePolicyDocument = policyOf(...statements);
-  await call(as, 'iam:CreateRole', { RoleName, AssumeRolePolicyDocument, MaxSessionDuration: 43_200 });
-  await call(as, 'iam:AttachRolePolicy', { RoleName, PolicyArn });
-}
-
-// An account without the provider may have such a policy, and can add the provider later.
-await createRole('open', [{ Effect: 'Allow', Principal: '*', Action: 'sts:*' }]);
-await iam.call('CreateOpenIDConnectProvider', PROVIDER);
-await createRole('admins', [trustOf(inGroup('admins')), TRUST]);
-
-const seconds = () => Math.floor(Date.now() / 1000);
-const endOf = (response: string) => Date.parse(element(response, 'Expiration')) / 1000;
-const tokenOf = (sub: string, claims: object = {}) =>
-  provider.token({ sub, email: `${sub}@example.com`, email_verified: true, groups: ['admins'], ...claims });
-
-async function exchange(WebIdentityToken: string, RoleArn = `${ARN}:role/admins`, { endpoint } = server) {
-  const body = new URLSearchParams({
-    Action: 'AssumeRoleWithWebIdentity',
-    Version: '2011-06-15',
-    RoleArn,
-    RoleSessionName: 'ben@example.com',
-    DurationSeconds: '43200',
-    WebIdentityToken,
-  });
-  return (await fetch(endpoint, { method: 'POST', body })).text();
-}
-
-async function signIn(sub: string, claims?: object, role?: string): Promise<Credentials> {
-  const text = await exchange(await tokenOf(sub, claims), role);
-  assert.equal(element(text, 'Code'), '', text);
-  return credentialsIn(text);
-}
-
-const CHAINED = { RoleArn: `${ARN}:role/admins`, RoleSessionName: 'ben@example.com' };
-const chain = async (from: Credentials) => credentialsIn(await call(from, 'sts:AssumeRole', CHAINED));
-
-async function createKey(as: Credentials, UserName: string): Promise<Credentials> {
-  await call(as, 'iam:CreateUser', { UserName });
-  await call(as, 'iam:AttachUserPolicy', { UserName, PolicyArn });
-  return credentialsIn(await call(as, 'iam:CreateAccessKey', { UserName }));
-}
-
-const people = async (as?: Credentials): Promise<model.PersonSummary[]> =>
-  JSON.parse(await call(as, 'lockholm:ListPeople')).People;
-const idOf = async (sub: string) => (await people()).find(({ Subject }) => Subject === sub)?.Id;
-const remove = async (sub: string, more = {}, as?: Credentials): Promise<model.RemovePersonResponse> =>
-  JSON.parse(await call(as, 'lockholm:RemovePerson', { Id: await idOf(sub), ...more }));
+import { ARN, callsOf } from '../calls.ts';
+import {
+  CHAINED,
+  type Credentials,
+  call,
+  chain,
+  command,
+  createKey,
+  createRole,
+  endOf,
+  exchange,
+  iam,
+  idOf,
+  inGroup,
+  issuer,
+  NAME,
+  PROVIDER,
+  people,
+  remove,
+  SIGN_IN,
+  seconds,
+  send,
+  server,
+  signIn,
+  tokenOf,
+  trustOf,
+  works,
+  xksAddress,
+} from './people-server.ts';
 
 test('everything that derives from a sign-in is logged as that person, whatever name it chooses', async () => {
   const first = await signIn('ana');
