@@ -2,12 +2,13 @@
  * A backup expires with its retention, unless it may be the last copy of a KMS key. The tests run in order.
  */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { newKeyId } from '../../src/base/ids.ts';
 import type { ClusterImage } from '../../src/cloudhsm/images/image.ts';
+import { backUpNow } from '../../src/cloudhsm/lifecycle/back-up-now.ts';
 import { expireBackups } from '../../src/cloudhsm/lifecycle/backup-jobs.ts';
 import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
 import { deleteHsm } from '../../src/cloudhsm/operations/delete-hsm.ts';
@@ -143,9 +144,8 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
   assert.equal(afterMove.images[0]?.backupId, made[0]?.backupId, 'also if the store uses a related cluster');
 });
 
-test('a restore names a newer backup that cannot be read and has further keys', async (t) => {
-  const { keyId, setState } = await createKey();
-  await setState('PendingDeletion');
+/** Puts a new image into a repository that cannot be read, until the test ends. */
+async function addUnreadableImage(t: TestContext): Promise<ClusterImage> {
   const [image = assert.fail()] = (await takeImages([])).images;
   parts.images.repository = {
     images: [{ ...image, copy: 'copy' }],
@@ -159,16 +159,52 @@ test('a restore names a newer backup that cannot be read and has further keys', 
   t.after(() => {
     parts.images.repository = undefined;
   });
+  return image;
+}
+
+const readCluster = async () => (await parts.clusters.get(PLACE, id)) ?? assert.fail();
+
+/** Makes a backup whose file is missing until the test ends, and returns its id. */
+async function addBackupWithoutFile(t: TestContext): Promise<string> {
+  const before = files();
+  await backUpNow((await readCluster()).value, parts);
+  const backupId = files().find((name) => !before.includes(name)) ?? assert.fail();
+  const [file, moved] = [join(hsm.data, 'hsm-backups', backupId), join(hsm.data, backupId)];
+  renameSync(file, moved);
+  t.after(() => renameSync(moved, file));
+  return backupId;
+}
+
+test('a restore names a newer backup that cannot be read and has further keys', async (t) => {
+  const { keyId, setState } = await createKey();
+  await setState('PendingDeletion');
+  const image = await addUnreadableImage(t);
   const report = await readReport();
   assert.partialDeepStrictEqual(report, { Image: { MissingKeys: 0 }, UnreadBackupId: image.backupId });
   assert.partialDeepStrictEqual(report, { PendingDeletion: { KeyIds: [keyId], NewerKeyIds: [keyId] } });
+});
+
+test('a restore names the best of several backups that cannot be read', async (t) => {
+  await backUpNow((await readCluster()).value, parts);
+  await addUnreadableImage(t);
+  await (await createKey()).setState('PendingDeletion');
+  const backupId = await addBackupWithoutFile(t);
+  assert.partialDeepStrictEqual(await readReport(), { UnreadBackupId: backupId });
+});
+
+test('the last HSM is not deleted while it is locked, even if its host has recorded a backup', async (t) => {
+  await (await createKey()).setState('PendingDeletion');
+  await addBackupWithoutFile(t);
+  const [last = assert.fail()] = (await readCluster()).value.hsms;
+  t.mock.method(parts.host, 'state', () => 'locked');
+  await assert.rejects(hsm.call('DeleteHsm', { ClusterId: id, HsmId: last.id }), /Unlock it first/);
 });
 
 test('an HSM that cannot be backed up is not deleted while the other HSMs are not checked', async (t) => {
   const { setState } = await createKey();
   t.after(() => setState('PendingDeletion'));
   t.mock.method(parts.host, 'listsKeys', () => false);
-  const stored = (await parts.clusters.get(PLACE, id)) ?? assert.fail();
+  const stored = await readCluster();
   const [serving = assert.fail()] = stored.value.hsms;
   const stopped = { ...serving, id: 'hsm-22222222222' };
   const cluster = { ...stored, value: { ...stored.value, hsms: [serving, stopped] } };

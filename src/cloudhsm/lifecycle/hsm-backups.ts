@@ -41,7 +41,7 @@ export interface LocatedBackup extends ComparedBackup {
     // `header` is empty if the host cannot check its files.
     | { readonly kind: 'machine'; readonly zone: string; readonly header: Uint8Array }
     | { readonly kind: 'unreachable' };
-  /** The better backup that `chooseBackup` has passed over, because it cannot be read. */
+  /** The best backup, if `chooseBackup` has passed over it because it cannot be read. */
   readonly passedOver?: ComparedBackup | undefined;
 }
 
@@ -144,7 +144,7 @@ export async function chooseBackup(
   let unreachable: LocatedBackup | undefined;
   for await (const backup of locateBackups(cluster, ranked(), parts)) {
     if (backup.place.kind !== 'unreachable')
-      return { ...backup, passedOver: unreachable ?? (best?.id === backup.id ? undefined : best) };
+      return { ...backup, passedOver: best?.id === backup.id ? undefined : best };
     unreachable ??= backup;
   }
   return unreachable;

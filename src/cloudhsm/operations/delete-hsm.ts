@@ -6,7 +6,6 @@ import type { CloudHsm } from '../dependencies.ts';
 import { operation } from '../dependencies.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
 import { hasUsableHsm } from '../lifecycle/describe.ts';
-import { chooseBackup, listBackups } from '../lifecycle/hsm-backups.ts';
 import { isDead } from '../lifecycle/hsm-problem.ts';
 import { markLostAdvice } from '../lifecycle/mark-lost.ts';
 import { compareHsms } from '../lifecycle/missing-keys.ts';
@@ -72,16 +71,9 @@ async function requireDeletable(
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
   const state = host.state(hsm.id);
   if (state === 'active' || state === 'zeroized') return isServed ? 'needs-backup' : 'is-saved';
-  // The keys of this HSM cannot be backed up, so another HSM or a backup must be known to have them.
-  const { needed, complete } = await compareHsms(cluster, parts);
-  if (isServed && complete.length > 0) return 'needs-backup';
-  // A backup's list shows that it has the KMS keys. Only the HSM's count can show other changes since then.
-  const status = host.status(hsm.id);
-  const isUnchanged = status !== undefined && status.saved > 0 && status.saved >= status.changes;
-  if (!isServed && isUnchanged) {
-    const backup = await chooseBackup(cluster, await listBackups(cluster, parts), needed, parts);
-    if (backup?.missing?.length === 0) return 'is-saved';
-  }
+  // The keys of this HSM cannot be backed up, so another HSM must be known to have them. An earlier backup is
+  // not enough, because an HSM that is not active cannot list its keys for a comparison.
+  if (isServed && (await compareHsms(cluster, parts)).complete.length > 0) return 'needs-backup';
   const next = isDead(cluster, hsm, host)
     ? `To replace it: ${restoreCommand(cluster.id, cluster.region)}`
     : `Unlock it first. To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`;

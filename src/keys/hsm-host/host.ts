@@ -26,7 +26,7 @@ import type { BackupTarget } from './backup-target.ts';
 import { BrokerProcess } from './broker/process.ts';
 import type { HostRequest } from './client.ts';
 import { type Device, deviceDigest } from './devices.ts';
-import { eraseHsmFiles, hsmBackupsPath, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
+import { eraseHsmFiles, hsmBackupsPath, hsmFolders } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
 import { type HsmStatus, leaderMessages, type RunRequest, toApiProcess, toHost } from './messages.ts';
@@ -206,13 +206,8 @@ export class Host {
 
   async #backUp({ hsmId, backupId, keepsFolder }: HostRequest<'backupWithKeys'>) {
     const hsm = this.#require(hsmId);
-    const { changes } = await hsm.link().call('describe', {});
     const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
     if (!keepsFolder) await this.#images.copyToFolder(blob);
-    // This backup is temporary. Recording it in the mark would let DeleteHsm skip its final backup.
-    if (backupId === IMAGE_BACKUP_ID) return made;
-    await this.#marks.set(hsmId, { saved: changes });
-    this.#changed(hsm);
     return made;
   }
 

@@ -73,7 +73,7 @@ const keyList = { handles: keyListField } as const;
  * - `running`: the HSM has reported its state. `state`, `mode` (indices into hsmStates and modes) and the
  *   following fields come from its last report.
  * - `problem`: a failure on the host's side, as a message for the tenant; empty if there is none.
- * - `saved`: the value of `changes` at its last backup.
+ * - `saved`: unused. It repeats the last number of the HSM's rollback mark.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  * - `fileBytes`: the size of its files at the last health check.
  * - `isSuspended`: the `run` request has this flag, and the HSM's clients have been disconnected.

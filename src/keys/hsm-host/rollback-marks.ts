@@ -13,7 +13,7 @@ import { diskFull } from '../hsm/protocol/errors.ts';
 import { hsmMarksPath } from './files.ts';
 
 export interface StoredMark extends RollbackMark {
-  /** The number of changes that the HSM had made at its last backup. */
+  /** Unused, and carried over unchanged. The previous release requires the field. */
   readonly saved: number;
 }
 
