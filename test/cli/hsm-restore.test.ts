@@ -136,6 +136,21 @@ test('the secrets of another cluster are used once the user has paired them with
   assertRefused(await unlock('vault'), /does not have the secrets of/, 2);
 });
 
+test('the secrets of an unrelated cluster do not replace the saved ones', async (t) => {
+  const { run, write, home } = setUp(t, { Hsms: [survivor] });
+  const unlock = (secrets: string) => run('key-store', 'unlock', ClusterId, '--secrets', secrets);
+  assert.equal((await unlock('secrets')).code, 0);
+  const other = { clusterId: 'cluster-33333333333', password: 'other', unlockCode: 'other' };
+  write(
+    'other.txt',
+    formatSecrets({ ...other, recoveryKey: undefined, trustAnchor: makeCustomerCa().certificate }),
+  );
+  const saved = () => readFileSync(join(home, 'state/lockholm/clusters', ClusterId, 'profile.json'), 'utf8');
+  const before = saved();
+  assertRefused(await unlock('other.txt'), /has the secrets of cluster-33333333333, with another CA/, 2);
+  assert.equal(saved(), before);
+});
+
 test('connect takes the password from another cluster’s secrets only once the user has paired them', async (t) => {
   const { run, answers, write, writeSecrets } = setUp(t, { Hsms: [{ ...survivor, EniIp: '127.0.0.1:1' }] });
   const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
@@ -175,7 +190,7 @@ test('a cluster from a tenant’s machine is not restored onto the server', asyn
   assertRefused(await setUp(t).restore(), /must be restored on a machine of yours.*init .*--restore/s);
 });
 
-test('a restore asks before it passes over a backup that has further keys', async (t) => {
+test('a restore asks before it passes over a backup that has further keys, and a drill reports it', async (t) => {
   const { run, answers, image, calls } = setUp(t);
   answers.GetHsmImage = {
     Image: { ...image, Target: 'machine', Part: Buffer.alloc(0), MissingKeys: 0 },
@@ -188,6 +203,11 @@ test('a restore asks before it passes over a backup that has further keys', asyn
   assert.ok(!calls.includes('RestoreHsm'));
   assert.notEqual(code, 0);
   assert.match(stdout + stderr, /backup-33333333333 may have further keys, but cannot be read now.*--yes/s);
+
+  answers.GetHsmImage = { ...answers.GetHsmImage, Image: image };
+  const drilled = await run('key-store', 'drill', ClusterId, '--secrets', 'secrets');
+  assert.equal(drilled.code, 3);
+  assert.match(drilled.stdout, /backup-33333333333 may have further keys/);
 });
 
 test('a restore names the keys whose deletion could still be cancelled, before it loses them', async (t) => {

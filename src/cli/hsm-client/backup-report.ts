@@ -46,6 +46,10 @@ export const pendingText = (lacks: string, keys: readonly string[] = []): string
     ? ''
     : ` ${lacks} these KMS keys, which are scheduled for deletion: ${namedKeys(keys)}. If you still need one, cancel its deletion first, and run this command again.`;
 
+/** Describes a better backup that the server has passed over (`UnreadBackupId`). */
+export const unreadText = (backupId: string): string =>
+  `${backupId} may have further keys, but cannot be read now. Its file is missing or damaged, its machine is unreachable, or the server's backup is failing.`;
+
 const DAMAGED_ROW =
   "the server's record of a key or a key store is damaged. The operator can find that record with: lockholm admin scrub";
 

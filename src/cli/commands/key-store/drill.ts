@@ -9,7 +9,7 @@ import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
-import { keysText, pendingText } from '../../hsm-client/backup-report.ts';
+import { keysText, pendingText, unreadText } from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -28,7 +28,7 @@ const defineDrill = (keyStore: Command) =>
       .argument('<name>', 'the name of the key store, or a cluster ID')
       .summary('Run a restore drill for a key store')
       .description(
-        'Run a restore drill for a key store. This checks that your secrets open the backup that a restore would use, and that this backup and the HSMs have every KMS key of the store. The exit code is 3 if the backup cannot be checked. The HSMs are not affected.',
+        'Run a restore drill for a key store. This checks that your secrets open the backup that a restore would use, and that this backup and the HSMs have every KMS key of the store. The exit code is 3 if the backup cannot be checked, or if a better backup cannot be read. The HSMs are not affected.',
       )
       .option('--secrets <path>', SECRETS_HELP, parsePath)
       .option('--user <name>', USER_HELP)
@@ -48,6 +48,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   const backup = await openBackup(api, clusterId, report, secrets, options.from);
   const { id, source, keys, missingKeys, isPartial, isUnopened } = backup;
   const { HsmMissingKeyIds, Problem } = report;
+  const unread = options.from === undefined ? report.UnreadBackupId : undefined;
   const device = deviceOf(await describeCluster(api, clusterId));
   const comparison = [
     keysText(backup, device),
@@ -67,6 +68,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
       KeyIds: keys,
       MissingKeyIds: missingKeys,
       HsmMissingKeyIds,
+      UnreadBackupId: unread,
     });
   if (HsmMissingKeyIds.length > 0) {
     const next = `To restore them: ${commandLine(api.target, 'key-store', 'restore', name)}`;
@@ -77,6 +79,10 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   if (missingKeys === undefined || isUnopened) {
     process.exitCode = EXIT_INCOMPLETE;
     if (!isPartial) lines.push(`A backup can be checked if a host of this release has made it. ${renew}`);
+  }
+  if (unread !== undefined) {
+    process.exitCode = EXIT_INCOMPLETE;
+    lines.push(`${unreadText(unread)} ${renew}`);
   }
   if (!options.json) print(lines.join('\n'));
 }

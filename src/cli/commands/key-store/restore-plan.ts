@@ -11,7 +11,13 @@ import { isDeadHsm } from '@lockholm/base/aws/usability';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { readTaskProgress } from '../../client/task.ts';
-import { hasCompleteHsm, keysText, namedKeys, pendingText } from '../../hsm-client/backup-report.ts';
+import {
+  hasCompleteHsm,
+  keysText,
+  namedKeys,
+  pendingText,
+  unreadText,
+} from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
 import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -171,11 +177,7 @@ export function planText(plan: RestorePlan): string {
     ...removals,
     `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}${pending}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
-    ...(unread === undefined
-      ? []
-      : [
-          `${unread} may have further keys, but cannot be read now. Its file is missing or damaged, its machine is unreachable, or the server's backup is failing. If that is temporary, wait instead.`,
-        ]),
+    ...(unread === undefined ? [] : [`${unreadText(unread)} If that is temporary, wait instead.`]),
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
     ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
     ...(backup.missingKeys?.length === 0 ? [] : relatedText(plan)),

@@ -52,6 +52,9 @@ export interface ClusterSecrets {
 export const SECRETS_HELP =
   'the key store’s secrets file, or a folder that contains it (default: ~/lockholm-secrets)';
 
+const RESTORED_CLUSTER_ADVICE =
+  'If you created that cluster from a backup, see docs/reference/hsm.md#the-secrets-file-of-a-restored-cluster';
+
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
 /**
@@ -88,9 +91,26 @@ export async function findClusterSecrets(
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
   const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
   const place = given ?? usual ?? defaultSecretsFolder();
-  const isChosen = name === clusterId && readSecretsFile(place) !== undefined;
-  const file = isChosen ? place : await findFile(place, clusterId);
+  const own = await findFile(place, clusterId);
+  const file = own ?? (name === clusterId ? await acceptSourceFile(place, clusterId) : undefined);
   return readSecretsIn(place, file, clusterId, { user, mayPrompt: given === undefined });
+}
+
+/**
+ * Returns `path` if it is a secrets file, which the user has chosen although it names another cluster.
+ * Rejects with a Failure if its CA differs from the one that is saved for the cluster, because a cluster that
+ * was created from a backup has the CA of its source.
+ */
+async function acceptSourceFile(path: string, clusterId: string): Promise<string | undefined> {
+  const kept = readSecretsFile(path);
+  if (kept === undefined) return undefined;
+  const saved = await readFileIfExists(anchorPath(clusterId));
+  const withoutSpace = (pem = '') => pem.replace(/\s/g, '');
+  if (saved === undefined || withoutSpace(saved) === withoutSpace(kept.trustAnchor)) return path;
+  throw new Failure(
+    `${path} has the secrets of ${kept.clusterId ?? 'an unnamed cluster'}, with another CA than that of ${clusterId}. Pass the file ${secretsFileName(clusterId)} with --secrets.\n${RESTORED_CLUSTER_ADVICE}`,
+    EXIT_USAGE,
+  );
 }
 
 /**
@@ -109,7 +129,7 @@ function missingSecrets(given: string, clusterId: string): Failure {
   const lines = [
     `${given} does not have the secrets of ${clusterId}: pass the file ${secretsFileName(clusterId)}, or its folder, with --secrets.`,
     other === undefined
-      ? 'If you created that cluster from a backup, see docs/reference/hsm.md#the-secrets-file-of-a-restored-cluster'
+      ? RESTORED_CLUSTER_ADVICE
       : `If you created that cluster from a backup of ${other}, run the command with ${clusterId} in place of the key store’s name.`,
   ];
   return new Failure(lines.join('\n'), EXIT_USAGE);
