@@ -17,6 +17,7 @@
 import { hash } from 'node:crypto';
 import { ACCEPTED_ROW, acceptedTable } from '@lockholm/audit-tree/operations/refused-rows';
 import { INDEX_JOB } from '@lockholm/audit-tree/rebuild-indexes';
+import { readPendingRestore } from '@lockholm/backup/api-process';
 import { restoreCommand } from '@lockholm/backup/inspect';
 import { count, flag, listOf, oneOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
@@ -77,6 +78,8 @@ const checked = structure(
     Incomplete: flag,
     /** Whether the server is in recovery mode, in which it serves only the operator until it is restarted. */
     RecoveryMode: flag,
+    /** Whether `lockholm recover --keep` has kept this database, and waits for its rows to be accepted. */
+    IsKept: flag,
     /** Identifies exactly these rows, in the states in which they were found. */
     Digest: text,
     /** The cause and the next step, if the database is corrupt. */
@@ -126,6 +129,7 @@ const checkRows = (parts: RecoveryParts) =>
         LostEntries: blocks.map(({ name }) => name),
         Incomplete: isIncomplete,
         RecoveryMode: parts.freshRows.mode === 'recovery',
+        IsKept: await isKept(parts),
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
         ...(settings.backup !== null &&
@@ -247,18 +251,26 @@ async function requireSame(parts: RecoveryParts, digest: string) {
   );
 }
 
+const isKept = async ({ settings }: RecoveryParts): Promise<boolean> =>
+  (await readPendingRestore(settings.data))?.store === 'kept';
+
 /**
  * Returns the backup's copies whose state matches the audit log, by key. A copy is omitted if the stored row
  * is at least as new, because the stored row may be a change that only the database still has.
  *
  * Damaged rows are looked up again, and their copies need the same corroborating evidence as in the scrub.
  * Their findings may be outdated, for example if the audit log's row states were incomplete at the time.
+ *
+ * The refused rows of a kept database get no copies. That database also lacks the rows that the audit log
+ * does not track, so a key would come back without the job that destroys it.
  */
 async function findCopies(
-  { freshRows, repairs }: RecoveryParts,
+  parts: RecoveryParts,
   { refused, damaged }: { readonly refused: readonly RefusedRow[]; readonly damaged: readonly Row[] },
 ) {
-  const wanted = [...refused.filter(({ kind }) => kind !== 'revived').slice(0, MAX_LISTED), ...damaged];
+  const { freshRows, repairs } = parts;
+  const replaceable = (await isKept(parts)) ? [] : refused.filter(({ kind }) => kind !== 'revived');
+  const wanted = [...replaceable.slice(0, MAX_LISTED), ...damaged];
   const stored = new Map(damaged.map((row) => [keyOf(row), row]));
   const copies = new Map<string, { readonly copy: Row; readonly found: Row | undefined }>();
   for (const [key, copy] of wanted.length === 0 ? [] : await repairs.lookUp(wanted)) {

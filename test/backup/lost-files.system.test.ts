@@ -236,15 +236,22 @@ test('the operator can keep an older database, and a CA that was replaced since 
   }
   // The former repository does not keep the server from listing the rows that contradict its audit log.
   await starts();
-  assert.match((await site.run('recover')).output, /recover --rows/);
+  const listed = (await site.run('recover')).output;
+  assert.match(listed, /recover --rows/);
+  // Rows that came back would lack their jobs, such as the destruction of a deleted key.
+  assert.doesNotMatch(listed, /\(in the backup\)/);
   const restart = async () => assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
   await restart();
-  const accepted = await follow((await site.run('recover')).output, 'recover --rows', terminal);
+  const advice = (await site.run('recover')).output;
+  assert.doesNotMatch(advice, /backup restore/, 'the new repository is empty');
+  const accepted = await follow(advice, 'recover --rows', terminal);
   assert.match(accepted, /Rows accepted: \d+\. Restart the server/);
+  assert.match(await follow(accepted, 'recover', terminal, 1), /Restart the server/);
   await restart();
   assert.ok(readFileSync(join(data, 'tls/ca.key'), 'utf8') === key, 'the server has another CA');
   const recovered = await site.run('recover --yes');
-  assert.match(recovered.output, /account resume/);
+  assert.match(recovered.output, /has the state of \S+ or earlier.*account resume/s);
+  assert.match((await site.run('account resume 000000000000 --yes')).output, /as it was at \S+ or earlier/);
   assert.doesNotMatch((await site.run('status')).output, /VolumeDataLost|RowsRefused/);
 });
 

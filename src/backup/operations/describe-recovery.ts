@@ -1,6 +1,7 @@
-import { flag, isoTime, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { flag, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { RowError } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
+import { restoredStateOf } from '../restore/restored-time.ts';
 import type { BackupParts } from '../status.ts';
 
 /**
@@ -11,7 +12,10 @@ export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>
   operatorOperation({
     name: 'DescribeRecovery',
     input: structure({}),
-    output: structure({ Pending: structure({ RestoredTo: text, UpToDate: flag }) }, ['Pending']),
+    output: structure(
+      { Pending: structure({ RestoredTo: text, MayBeOlder: flag, UpToDate: flag }, ['MayBeOlder']) },
+      ['Pending'],
+    ),
     readOnly: true,
     audit: [],
     async run() {
@@ -19,7 +23,7 @@ export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>
       if (!restore?.isRecovery) return {};
       const UpToDate = restore.newestPoint !== null;
       return suspension.isDrill() || (UpToDate && (await hasAccountsToResume(suspension, restore.id)))
-        ? { Pending: { RestoredTo: isoTime(restore.time), UpToDate } }
+        ? { Pending: { ...restoredStateOf(restore), UpToDate } }
         : {};
     },
   });

@@ -8,7 +8,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { flag, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { messageOf, validationError } from '@lockholm/base/errors';
 import { getTheft, reportTheft } from '@lockholm/platform/auth/theft';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
@@ -18,6 +18,7 @@ import { operatorOperation } from '@lockholm/platform/service/operator/operation
 import { markStolen } from '@lockholm/seal-rotation/renewal';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
+import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
 import type { RestoreRecord } from '../restore/suspension.ts';
 import { planResumption, restoreTable } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
@@ -40,19 +41,24 @@ export const promoteServer = (parts: BackupParts) =>
       /** The operator declares that the old server stopped at the restored time. */
       UpToDate: flag,
     }),
-    output: structure({
-      RestoredTo: text,
-      SuspendedAccounts: listOf(text),
-      /** The accounts that the operator has suspended. They are not among `SuspendedAccounts`. */
-      SuspendedByOperator: listOf(text),
-      /**
-       * The suspended accounts that cannot be resumed before they are secured, because a compromise is
-       * recorded.
-       */
-      UnsecuredAccounts: listOf(text),
-      /** Whether an off-site copy was restored, and no compromise has been recorded since. */
-      MayBeCompromised: flag,
-    }),
+    output: structure(
+      {
+        RestoredTo: text,
+        /** Set if the database may be older than `RestoredTo`. */
+        MayBeOlder: flag,
+        SuspendedAccounts: listOf(text),
+        /** The accounts that the operator has suspended. They are not among `SuspendedAccounts`. */
+        SuspendedByOperator: listOf(text),
+        /**
+         * The suspended accounts that cannot be resumed before they are secured, because a compromise is
+         * recorded.
+         */
+        UnsecuredAccounts: listOf(text),
+        /** Whether an off-site copy was restored, and no compromise has been recorded since. */
+        MayBeCompromised: flag,
+      },
+      ['MayBeOlder'],
+    ),
     readOnly: false,
     approval: {
       // A repeated call only completes the promotion that was approved.
@@ -61,7 +67,7 @@ export const promoteServer = (parts: BackupParts) =>
         const restore = parts.suspension.restore?.value;
         if (restore === undefined) throw notRestored();
         const effects = [
-          `Make the copy that was restored to ${isoTime(restore.time)} the real server.`,
+          `Make the copy that was restored to ${restoredTimeText(restoredStateOf(restore))} the real server.`,
           UpToDate
             ? 'Declare that the old server stopped at that time, and resume all accounts.'
             : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
@@ -92,7 +98,7 @@ export const promoteServer = (parts: BackupParts) =>
       if (UpToDate) await resumeAccounts(parts, restore);
       const { isCopy = false, started } = restore.value;
       return {
-        RestoredTo: isoTime(restore.value.time),
+        ...restoredStateOf(restore.value),
         SuspendedAccounts: suspension.accounts.map(({ id }) => id),
         SuspendedByOperator: suspension.suspendedByOperator,
         UnsecuredAccounts: [...(await suspension.findUnsecured())],

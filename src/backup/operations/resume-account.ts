@@ -15,6 +15,7 @@ import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import { jobTable } from '@lockholm/platform/jobs/job-record';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { bucketTable } from '@lockholm/s3';
+import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
 import { planResumption, type RestoreRecord } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 
@@ -28,6 +29,8 @@ const output = structure(
     SuspendedSince: text,
     /** Present if the call ends a restore's suspension. */
     RestoredTo: text,
+    /** Set if the database may be older than `RestoredTo`. */
+    MayBeOlder: flag,
     /**
      * Whether an earlier restore suspended the account. If so, it may also lack changes from before
      * `RestoredTo`.
@@ -40,7 +43,7 @@ const output = structure(
     /** The end of the grace period. Without one, overdue deletions run as soon as the account is resumed. */
     DeletionsHeldUntil: text,
   },
-  ['SuspendedSince', 'RestoredTo', 'DeletionsHeldUntil'],
+  ['SuspendedSince', 'RestoredTo', 'MayBeOlder', 'DeletionsHeldUntil'],
 );
 
 export type ResumeFacts = ValueOf<typeof output>;
@@ -143,19 +146,19 @@ async function planAfterRestore(
       `Account ${account.id} cannot be resumed, because a compromise is recorded. ` +
         'Its owner must first revoke the stolen credentials and review external access, with lockholm account secure.',
     );
-  const RestoredTo = isoTime(restore.value.time);
+  const restored = restoredStateOf(restore.value);
   const SuspendedEarlier = account.suspendedBy !== restore.value.id;
   return {
     account,
     change,
     effects: [
-      `Resume account ${account.id} (${JSON.stringify(account.name)}) as it was at ${SuspendedEarlier ? 'an earlier restore' : RestoredTo}.`,
+      `Resume account ${account.id} (${JSON.stringify(account.name)}) as it was at ${SuspendedEarlier ? 'an earlier restore' : restoredTimeText(restored)}.`,
       hasGrace
         ? `Access that was revoked since then works again. ${GRACE_EFFECT}`
         : 'Access that was revoked since then works again, and overdue deletions run at once.',
     ],
     facts: {
-      RestoredTo,
+      ...restored,
       SuspendedEarlier,
       StillSuspended: false,
       ...(hasGrace && { DeletionsHeldUntil: isoTime(deletionsHeldUntil) }),

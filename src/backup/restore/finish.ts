@@ -68,6 +68,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         time,
         newestPoint,
         ...(pendingRestore.isRecovery && { isRecovery: true }),
+        ...(pendingRestore.store === 'kept' && { isKept: true }),
         ...(pendingRestore.isCopy && { isCopy: true }),
         ...(pendingRestore.predatesTheft && { predatesTheft: true }),
         started,

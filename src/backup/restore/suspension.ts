@@ -35,6 +35,8 @@ import type { PendingRestore } from './pending-restore.ts';
 
 export interface RestoreRecord
   extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery' | 'isCopy' | 'predatesTheft'> {
+  /** Set if a single server has kept its own database, which may be older than `time`. */
+  readonly isKept?: true;
   /** The time of the first start, in milliseconds since the epoch. */
   readonly started: number;
   /** Restored access keys that look newer than `started`, because a clock was wrong. */

@@ -4,6 +4,7 @@
  */
 import { open } from 'node:fs/promises';
 import type { ResumeFacts } from '@lockholm/backup';
+import { restoredTimeText } from '@lockholm/backup/inspect';
 import { laterCallsPath } from '@lockholm/base/files/data-files';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { printable } from '@lockholm/base/text/printable';
@@ -61,10 +62,10 @@ export function showResumed(facts: ResumeFacts, data: string, json = false): voi
 }
 
 async function* describePreview(data: string, id: string, facts: ResumeFacts): AsyncGenerator<string> {
-  const { SuspendedSince, RestoredTo, Overdue, DeletionsHeldUntil } = facts;
+  const { SuspendedSince, RestoredTo = '', MayBeOlder, Overdue, DeletionsHeldUntil } = facts;
   if (SuspendedSince !== undefined) yield `An operator suspended account ${id} at ${SuspendedSince}.`;
   else {
-    yield `Account ${id} is as it was at ${RestoredTo}.`;
+    yield `Account ${id} is as it was at ${restoredTimeText({ RestoredTo, MayBeOlder })}.`;
     yield* laterCalls(data, id, facts);
   }
   if (Overdue.length === 0) return;

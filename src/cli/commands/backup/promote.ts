@@ -3,6 +3,7 @@
  * accounts and key stores.
  */
 
+import { restoredTimeText } from '@lockholm/backup/inspect';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
@@ -113,7 +114,7 @@ const describeStolenSeal = async (target: StepsTarget, settingsFile: string | un
 export async function showPromoted(promoted: Promoted, data: string, json = false): Promise<void> {
   setPromotionExitCode(promoted);
   if (json) return printJson(promoted);
-  print(`This server continues from ${promoted.RestoredTo}.`);
+  print(`This server continues from ${restoredTimeText(promoted)}.`);
   const status = await callOperator(data, 'GetStatus', {});
   const target = await findStepsTarget(data);
   const isSealStolen = status.Theft !== undefined && status.Theft.Rotated === undefined;

@@ -14,7 +14,7 @@ import type { Step } from './step.ts';
 
 type Found = OperatorOutput<'CheckRows'>;
 
-const RESTART = 'Restart the server, or every node.';
+export const RESTART = 'Restart the server, or every node.';
 
 /**
  * Returns the step, or undefined if nothing is wrong. Rows are restored from the backup first, so that
@@ -81,17 +81,28 @@ const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, req
   },
 });
 
+/** Says what to consider before accepting the rows. */
+const alternativeText = ({ IsKept, RestoreCommand }: Found): string =>
+  IsKept
+    ? 'This database was kept with --keep, and is older than the audit log. Only the former backup repository can have its later changes, so keep that repository. ' +
+      'If you need those changes, or if nobody chose --keep, restore that repository instead: docs/operations/backup-and-restore.md#restore-a-lost-server'
+    : `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}`;
+
 /** Returns the step that accepts the rows as they are, and discards what is damaged. */
-const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireInspected) => ({
+const accept: RowStep = (data, found, requireInspected) => ({
   remedy:
-    `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}\n` +
+    `${alternativeText(found)}\n` +
     'The last resort uses the rows as they are, and discards what is damaged, which may delete keys and undo revocations.',
   async run(options) {
+    const { Digest, IsKept, LostEntries } = found;
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
     requireInspected('accepted');
     const accepted = await callOperator(data, 'AcceptRows', { Digest });
-    printNotice(`Rows accepted: ${accepted.Count}. ${RESTART} Then repeat the changes that were undone.`);
+    const next = IsKept
+      ? `Then run: ${configuredCommandLine(data, 'recover')}`
+      : 'Then repeat the changes that were undone.';
+    printNotice(`Rows accepted: ${accepted.Count}. ${RESTART} ${next}`);
     if (LostEntries.length > 0)
       printNotice(
         `While it is stopped, replace the lost entries with placeholders: ${commandLine({ data }, 'audit', 'repair', '--yes')}`,

@@ -4,6 +4,7 @@
  * server has used. If the server requires multi-party approval, each step needs it.
  */
 
+import { type RestoredState, restoredTimeText } from '@lockholm/backup/inspect';
 import { writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
@@ -12,7 +13,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
-import { findRowStep } from './rows.ts';
+import { findRowStep, RESTART } from './rows.ts';
 import type { Step } from './step.ts';
 import { findVolumeStep } from './volumes.ts';
 
@@ -40,7 +41,7 @@ export const addDecisionOptions = optionGroup((command) =>
 
 export type Decisions = OptionsOf<typeof addDecisionOptions>;
 
-/** Returns the steps that are due, in order. */
+/** Returns the steps that are due, in order. Rejects with a Failure if only a restart is due. */
 export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {
   const rows = await callOperator(data, 'CheckRows', {});
   const rowStep = findRowStep(data, rows, decided.rows);
@@ -59,7 +60,7 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   // Normally begin the new log first, because accepting rows may need the cosignatures of the log's
   // witnesses. The exception is a refused row of the table `setting`, which stores the log's ID.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
-  return [
+  const steps = [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
     ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
@@ -67,6 +68,11 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
       ? await findVolumeStep(data, decided.acceptVolume)
       : []),
   ];
+  if (steps.length === 0 && rows.RecoveryMode)
+    throw new Failure(
+      `No row is refused now, but the server still serves only its operator. ${RESTART} Then run this command again.`,
+    );
+  return steps;
 }
 
 /**
@@ -111,10 +117,10 @@ const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
 
 const promote = (
   data: string,
-  { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
+  { UpToDate, ...restored }: RestoredState & { readonly UpToDate: boolean },
 ): Step => ({
   isAnnounced: true,
-  finding: `The server now has the state of ${RestoredTo}, and its accounts are still suspended.`,
+  finding: `The server now has the state of ${restoredTimeText(restored)}, and its accounts are still suspended.`,
   remedy: UpToDate
     ? 'Promoting it makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
     : 'Promoting it accepts that later changes are lost, including revocations. Each account must then be resumed.',
