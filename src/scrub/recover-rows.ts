@@ -85,8 +85,8 @@ const checked = structure(
     /** The cause and the next step, if the database is corrupt. */
     Corruption: text,
     /**
-     * The command that restores to an earlier TIME. Present only for a single server with a backup
-     * repository.
+     * The command that restores to an earlier TIME, or for a kept database, from the FORMER-REPOSITORY.
+     * Present only for a single server with a backup repository.
      */
     RestoreCommand: text,
   },
@@ -115,7 +115,8 @@ const checkRows = (parts: RecoveryParts) =>
       const copies = await findCopies(parts, { refused, damaged }).catch(() => undefined);
       if (!copies?.size) requireNoCorruption(parts);
       const corruption = describeCorruption(parts);
-      const { settings } = parts;
+      const IsKept = await isDatabaseKept(parts);
+      const RestoreCommand = adviseRestore(parts, IsKept);
       const all = [...refused, ...damaged.map((row) => ({ ...row, kind: 'damaged' as const }))];
       return {
         Count: all.length,
@@ -129,14 +130,20 @@ const checkRows = (parts: RecoveryParts) =>
         LostEntries: blocks.map(({ name }) => name),
         Incomplete: isIncomplete,
         RecoveryMode: parts.freshRows.mode === 'recovery',
-        IsKept: await isKept(parts),
+        IsKept,
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
-        ...(settings.backup !== null &&
-          parts.database === undefined && { RestoreCommand: restoreCommand(settings, { at: 'TIME' }) }),
+        ...(RestoreCommand !== undefined && { RestoreCommand }),
       };
     },
   });
+
+function adviseRestore({ settings, database }: RecoveryParts, isKept: boolean): string | undefined {
+  // The settings of a kept database may already name the new, empty repository.
+  if (isKept) return restoreCommand({ data: settings.data, backup: 'FORMER-REPOSITORY' });
+  if (settings.backup === null || database !== undefined) return undefined;
+  return restoreCommand(settings, { at: 'TIME' });
+}
 
 const putBackRows = (parts: RecoveryParts) =>
   operatorOperation({
@@ -251,7 +258,7 @@ async function requireSame(parts: RecoveryParts, digest: string) {
   );
 }
 
-const isKept = async ({ settings }: RecoveryParts): Promise<boolean> =>
+const isDatabaseKept = async ({ settings }: RecoveryParts): Promise<boolean> =>
   (await readPendingRestore(settings.data))?.store === 'kept';
 
 /**
@@ -269,7 +276,7 @@ async function findCopies(
   { refused, damaged }: { readonly refused: readonly RefusedRow[]; readonly damaged: readonly Row[] },
 ) {
   const { freshRows, repairs } = parts;
-  const replaceable = (await isKept(parts)) ? [] : refused.filter(({ kind }) => kind !== 'revived');
+  const replaceable = (await isDatabaseKept(parts)) ? [] : refused.filter(({ kind }) => kind !== 'revived');
   const wanted = [...replaceable.slice(0, MAX_LISTED), ...damaged];
   const stored = new Map(damaged.map((row) => [keyOf(row), row]));
   const copies = new Map<string, { readonly copy: Row; readonly found: Row | undefined }>();

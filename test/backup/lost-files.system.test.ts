@@ -243,7 +243,7 @@ test('the operator can keep an older database, and a CA that was replaced since 
   const restart = async () => assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
   await restart();
   const advice = (await site.run('recover')).output;
-  assert.doesNotMatch(advice, /backup restore/, 'the new repository is empty');
+  assert.doesNotMatch(advice, /backup restore \S*after-keep/, 'the new repository is empty');
   const accepted = await follow(advice, 'recover --rows', terminal);
   assert.match(accepted, /Rows accepted: \d+\. Restart the server/);
   assert.match(await follow(accepted, 'recover', terminal, 1), /Restart the server/);
@@ -253,6 +253,27 @@ test('the operator can keep an older database, and a CA that was replaced since 
   assert.match(recovered.output, /has the state of \S+ or earlier.*account resume/s);
   assert.match((await site.run('account resume 000000000000 --yes')).output, /as it was at \S+ or earlier/);
   assert.doesNotMatch((await site.run('status')).output, /VolumeDataLost|RowsRefused/);
+});
+
+async function keepOlderDatabase(): Promise<void> {
+  await site.reset();
+  damages.older('lockholm.db*');
+  await refusal();
+  assert.equal((await site.run('recover --keep --yes')).code, 0);
+}
+
+test('after --keep, recover prints a command that brings back the later changes', async () => {
+  await keepOlderDatabase();
+  assert.equal((await site.run('backup init after-keep')).code, 0);
+  assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
+  await restoresBackup((await site.run('recover')).output.replace('FORMER-REPOSITORY', 'backup'));
+  await site.readAll();
+});
+
+test('init --restore does not take a kept database for a restored one', async () => {
+  await keepOlderDatabase();
+  await restoresBackup((await site.run('init --restore safe --folder server')).output);
+  await site.readAll();
 });
 
 test('a rotation of the seal does not discard the last copy of the CA', async () => {

@@ -151,6 +151,22 @@ test('the secrets of an unrelated cluster do not replace the saved ones', async 
   assert.equal(saved(), before);
 });
 
+test('the secrets of a source cluster are accepted although its CA was renewed since', async (t) => {
+  const { run, write, writeSecrets } = setUp(t, { Hsms: [survivor] });
+  const source = 'cluster-33333333333';
+  for (const id of [source, ClusterId])
+    write(`state/lockholm/clusters/${id}/customerCA.crt`, backup.trustAnchor);
+  writeSecrets({ clusterId: source, trustAnchor: makeCustomerCa().certificate });
+  const { code, stderr } = await run(
+    'key-store',
+    'unlock',
+    ClusterId,
+    '--secrets',
+    `secrets/${SECRETS_FILE}`,
+  );
+  assert.equal(code, 0, stderr);
+});
+
 test('connect takes the password from another cluster’s secrets only once the user has paired them', async (t) => {
   const { run, answers, write, writeSecrets } = setUp(t, { Hsms: [{ ...survivor, EniIp: '127.0.0.1:1' }] });
   const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };

@@ -20,7 +20,7 @@ import {
   openCopyOfBucket,
   RepositoryCipher,
 } from '@lockholm/backup/repositories';
-import { type PendingRestore, readPendingRestore, restoreBackup } from '@lockholm/backup/restore';
+import { type PendingRestore, restoreBackup } from '@lockholm/backup/restore';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { printable } from '@lockholm/base/text/printable';
 import { SealError } from '@lockholm/keys/seal/file/error';
@@ -57,7 +57,7 @@ import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../terminal/progress.ts';
 import { connectToRestore, showUnlistedHosts } from './data-folder.ts';
-import { draftRestore, planRestore, type RestorePlan } from './plan.ts';
+import { draftRestore, planRestore, type RestorePlan, readEarlierRestore } from './plan.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promotion.ts';
 import { readProgress } from './stolen-progress.ts';
 
@@ -112,7 +112,7 @@ export async function restoreServer(
   const { source, settings } = plan;
   refuseSharesForKeyHost(settings, options);
   const place = settings.store ?? settings.data;
-  const earlier = await readPendingRestore(settings.data);
+  const earlier = await readEarlierRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
   // Refuse data that an earlier run restored from another source. That source may have been a repository that
@@ -299,7 +299,7 @@ async function putBack(plan: RestorePlan, copy: string, path: string): Promise<v
 }
 
 async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<void> {
-  const pending = await readPendingRestore(settings.data);
+  const pending = await readEarlierRestore(settings.data);
   const request = join(layout.folder, `promote-${pending?.id.slice(0, 8)}.json`);
   // `newestPoint` is null after a restore to an earlier time.
   const isNewest = pending?.newestPoint !== null;

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { IDENTITY_FILE } from '@lockholm/backup/inspect';
 import { isOffSiteRun, openCopyOfBucket, refuseDevelopmentBackup } from '@lockholm/backup/repositories';
-import { partialFolder, readPendingRestore } from '@lockholm/backup/restore';
+import { type PendingRestore, partialFolder, readPendingRestore } from '@lockholm/backup/restore';
 import { databasePath } from '@lockholm/base/files/data-files';
 import { isMountPoint } from '@lockholm/base/files/disks';
 import { BucketClient } from '@lockholm/platform/bucket/client';
@@ -233,9 +233,18 @@ async function requireUnusedRepository(settings: Settings, backup: string): Prom
   }
 }
 
+/**
+ * Returns the restore that has filled the data folder, if the server has not completed it yet. The data that
+ * `lockholm recover --keep` has kept does not count, because it is not from a backup.
+ */
+export async function readEarlierRestore(data: string): Promise<PendingRestore | undefined> {
+  const pending = await readPendingRestore(data);
+  return pending?.store === 'kept' ? undefined : pending;
+}
+
 async function findSource(settings: Settings): Promise<RestorePlan['source']> {
   const { data, store, storePasswordFile } = settings;
-  if ((await readPendingRestore(data)) !== undefined) return 'restored';
+  if ((await readEarlierRestore(data)) !== undefined) return 'restored';
   const hasSurvived =
     store === null ? existsSync(databasePath(data)) : await isInUse(store, storePasswordFile, data);
   if (hasSurvived) return 'survived';

@@ -74,9 +74,10 @@ async function requireDeletable(
   // The keys of this HSM cannot be backed up, so another HSM must be known to have them. An earlier backup is
   // not enough, because an HSM that is not active cannot list its keys for a comparison.
   if (isServed && (await compareHsms(cluster, parts)).complete.length > 0) return 'needs-backup';
+  const repair = state === 'locked' ? 'Unlock it first.' : 'First follow the advice in its StateMessage.';
   const next = isDead(cluster, hsm, host)
     ? `To replace it: ${restoreCommand(cluster.id, cluster.region)}`
-    : `Unlock it first. To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`;
+    : `${repair} To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`;
   throw invalidRequest(
     `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up. ${next}`,
   );

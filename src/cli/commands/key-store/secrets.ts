@@ -105,8 +105,11 @@ async function acceptSourceFile(path: string, clusterId: string): Promise<string
   const kept = readSecretsFile(path);
   if (kept === undefined) return undefined;
   const saved = await readFileIfExists(anchorPath(clusterId));
+  if (saved === undefined) return path;
+  // A renewal of the source's CA updates only the saved CA, and not the secrets file.
+  const renewed = kept.clusterId && (await readFileIfExists(anchorPath(kept.clusterId)));
   const withoutSpace = (pem = '') => pem.replace(/\s/g, '');
-  if (saved === undefined || withoutSpace(saved) === withoutSpace(kept.trustAnchor)) return path;
+  if ([kept.trustAnchor, renewed].map(withoutSpace).includes(withoutSpace(saved))) return path;
   throw new Failure(
     `${path} has the secrets of ${kept.clusterId ?? 'an unnamed cluster'}, with another CA than that of ${clusterId}. Pass the file ${secretsFileName(clusterId)} with --secrets.\n${RESTORED_CLUSTER_ADVICE}`,
     EXIT_USAGE,

@@ -82,11 +82,14 @@ const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, req
 });
 
 /** Says what to consider before accepting the rows. */
-const alternativeText = ({ IsKept, RestoreCommand }: Found): string =>
+const alternativeText = ({
+  IsKept,
+  RestoreCommand = 'docs/operations/rollback-recovery.md',
+}: Found): string =>
   IsKept
-    ? 'This database was kept with --keep, and is older than the audit log. Only the former backup repository can have its later changes, so keep that repository. ' +
-      'If you need those changes, or if nobody chose --keep, restore that repository instead: docs/operations/backup-and-restore.md#restore-a-lost-server'
-    : `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}`;
+    ? 'This database was kept with --keep, and is older than the audit log. Only the former backup repository can have its later changes, so keep that repository.\n' +
+      `If you need those changes, or if nobody chose --keep, stop the server, change the setting backup back to that repository, and run: ${RestoreCommand}`
+    : `First look for the right rows in a backup from before the damage: ${RestoreCommand}`;
 
 /** Returns the step that accepts the rows as they are, and discards what is damaged. */
 const accept: RowStep = (data, found, requireInspected) => ({
