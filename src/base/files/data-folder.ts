@@ -87,8 +87,10 @@ function hasDevelopmentMark(folder: string): boolean {
 /**
  * Opens the folder, or creates it with mode 0700. Rejects with DataFolderError, without changing an existing
  * folder.
+ *
+ * @param ownNames The entries that do not make a folder without VERSION foreign.
  */
-export async function openDataFolder(folder: string): Promise<DataFolder> {
+export async function openDataFolder(folder: string, ownNames: readonly string[] = []): Promise<DataFolder> {
   const path = resolve(folder);
   checkLength(path);
   refuseDevelopmentFolder(path);
@@ -97,7 +99,7 @@ export async function openDataFolder(folder: string): Promise<DataFolder> {
   checkLength(await realpath(path));
   const mark = await readMark(path);
   if (mark === undefined) {
-    await refuseForeign(path);
+    await refuseForeign(path, ownNames);
     await replaceFileDurably(join(path, VERSION_FILE), `lockholm data format ${FORMAT}\n`, 0o600);
     return { path, created: true };
   }
@@ -182,8 +184,8 @@ const readMark = (path: string): Promise<string | undefined> =>
     throw new DataFolderError('permissions', `${join(path, VERSION_FILE)} cannot be read`, undefined, error);
   });
 
-async function refuseForeign(path: string): Promise<void> {
-  const names = (await readdir(path)).filter((name) => !IGNORED_FILES.test(name));
+async function refuseForeign(path: string, ownNames: readonly string[]): Promise<void> {
+  const names = (await readdir(path)).filter((name) => !IGNORED_FILES.test(name) && !ownNames.includes(name));
   if (names.length === 0) return;
   throw new DataFolderError(
     'foreign',

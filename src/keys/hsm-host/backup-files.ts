@@ -8,13 +8,14 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { syncFolder } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { headerOfBackup } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { hsmBackupsPath } from './files.ts';
 import type { HostLink } from './host-link.ts';
-import { writeHsmFile } from './rollback-marks.ts';
+import { recreateFolder, writeHsmFile } from './rollback-marks.ts';
 
 /** The number of bytes of a backup that are transferred in one message. */
 export const BACKUP_PART_SIZE = 256 * 1024;
@@ -91,8 +92,9 @@ export class BackupFiles {
   }
 
   /** Stores a backup as a file. Resolves when the file is durable. Rejects with HsmError `full`. */
-  write(backupId: string, blob: Uint8Array): Promise<void> {
-    return writeHsmFile(this.#path(backupId), blob);
+  async write(backupId: string, blob: Uint8Array): Promise<void> {
+    await recreateFolder(this.#folder);
+    await writeHsmFile(this.#path(backupId), blob);
   }
 
   /** Restores the backup into an HSM in state `restoring`. */
@@ -130,7 +132,7 @@ export class BackupFiles {
 
   async remove(backupId: string): Promise<void> {
     rmSync(this.#path(backupId), { force: true });
-    await syncFolder(this.#folder);
+    await syncFolder(this.#folder).catch(ignoreMissing);
   }
 
   async #read(backupId: string): Promise<Buffer> {

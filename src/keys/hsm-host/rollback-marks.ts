@@ -4,8 +4,10 @@
  * (docs/internals/formats/hsm-host.md).
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { isDiskFull } from '@lockholm/base/outage';
 import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import type { RollbackMark } from '../hsm/host.ts';
@@ -44,14 +46,17 @@ export class RollbackMarks {
   set(hsmId: string, change: Partial<StoredMark>): Promise<void> {
     const mark = { ...this.get(hsmId), ...change };
     this.#known.set(hsmId, mark);
-    return this.#writes.run(() => writeHsmFile(this.#path(hsmId), encode(mark)), hsmId);
+    return this.#writes.run(async () => {
+      await recreateFolder(this.#folder);
+      await writeHsmFile(this.#path(hsmId), encode(mark));
+    }, hsmId);
   }
 
   remove(hsmId: string): Promise<void> {
     this.#known.delete(hsmId);
     return this.#writes.run(async () => {
       rmSync(this.#path(hsmId), { force: true });
-      await syncFolder(this.#folder);
+      await syncFolder(this.#folder).catch(ignoreMissing);
     }, hsmId);
   }
 
@@ -78,6 +83,19 @@ export class RollbackMarks {
 const FORM = /^lockholm-hsm-mark-v1 (\d+) ([0-9a-f]{32}) (\d+) (\d+)\n$/;
 const encode = ({ records, tag, changes, saved }: StoredMark): string =>
   `lockholm-hsm-mark-v1 ${records} ${Buffer.from(tag).toString('hex')} ${changes} ${saved}\n`;
+
+/**
+ * Creates one of the host's own folders again, if it was deleted while the host was running. Otherwise no HSM
+ * could be restored or backed up before a restart. Rejects with HsmError `full`.
+ */
+export async function recreateFolder(folder: string): Promise<void> {
+  try {
+    const created = await mkdir(folder, { recursive: true, mode: 0o700 });
+    if (created !== undefined) await syncFolder(dirname(folder));
+  } catch (error) {
+    throw isDiskFull(error) ? diskFull() : error;
+  }
+}
 
 /**
  * Writes a private file durably. Rejects with HsmError `full`, so that the HSM refuses the change that needs

@@ -3,13 +3,13 @@
  * that folder. This runs before the API process starts.
  */
 import { existsSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
 import { openDataFolder } from '@lockholm/base/files/data-folder';
 import { lockDataFolder } from '@lockholm/base/files/data-lock';
 import { isWithin } from '@lockholm/base/files/disks';
 import { createLog } from '@lockholm/base/wire/process-log';
-import { hsmsPath } from '@lockholm/keys/hsm-host/files';
+import { hsmMarksPath, hsmsPath } from '@lockholm/keys/hsm-host/files';
 import { desiredHsmHome, findHsmHome } from '@lockholm/keys/hsm-host/home';
 import type { Settings } from '@lockholm/settings/settings';
 import { isSandboxed } from './api-process-sandbox.ts';
@@ -32,7 +32,11 @@ export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
   if (path === data || (isOptional() && !canMoveBesideData(settings))) return inData;
   try {
     using closing = new DisposableStack();
-    await openDataFolder(path);
+    // If the folder was emptied while HSMs were running, their host has created its subfolders again.
+    await openDataFolder(
+      path,
+      [hsmsPath(path), hsmMarksPath(path)].map((each) => basename(each)),
+    );
     closing.defer(await lockDataFolder(path, 'lock'));
     await moveHsmFiles(findHsmHome(settings), path);
     const held = closing.move();

@@ -1,7 +1,7 @@
 /** The last copy of a key is kept until its owner restores the key or gives it up, and no longer. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { cp, rename } from 'node:fs/promises';
+import { cp, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
@@ -161,6 +161,26 @@ test('a key that no backup has is only reported', async (t) => {
   assert.match(status, new RegExp(`LACK KMS keys \\(1\\): ${id}`));
   assert.doesNotMatch(status, /HsmKeysMissing/);
   assert.ok(await site.decrypts(await site.createKey()));
+});
+
+test('HSMs whose folders are deleted while they run are restored, and the server starts again', async (t) => {
+  const site = await start(t, 'the server', true);
+  const key = await site.createKey();
+  for (const name of readdirSync(site.machineFolder))
+    await rm(join(site.machineFolder, name), { recursive: true });
+  await rm(site.backupsFolder, { recursive: true });
+  await site.awaitHsms(
+    'the tamper response',
+    ({ State }) => State === 'DEGRADED',
+    () => site.operate('status'),
+  );
+  await recover(site);
+  assert.ok(await site.decrypts(key));
+  await site.backUp();
+  await site.stopMachine();
+  await site.startMachine();
+  await site.succeed('lockholm key-store unlock vault');
+  assert.ok(await site.decrypts(key));
 });
 
 test('a locked HSM is not deleted while it may have the only copy of a key', async (t) => {
