@@ -5,8 +5,9 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { hasMarkerFile } from '@lockholm/base/files/data-folder';
 import { syncFolder } from '@lockholm/base/files/durable-file';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
@@ -93,7 +94,8 @@ export class BackupFiles {
 
   /** Stores a backup as a file. Resolves when the file is durable. Rejects with HsmError `full`. */
   async write(backupId: string, blob: Uint8Array): Promise<void> {
-    await recreateFolder(this.#folder);
+    // If the data folder's disk is no longer mounted, the write must fail instead of going to another disk.
+    if (hasMarkerFile(dirname(this.#folder))) await recreateFolder(this.#folder);
     await writeHsmFile(this.#path(backupId), blob);
   }
 

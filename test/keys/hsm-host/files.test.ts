@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { peerKey } from '../../../src/keys/hosts/tls.ts';
+import { BackupFiles } from '../../../src/keys/hsm-host/backup-files.ts';
 import { closeAll, eraseHsmFiles, openHsmFiles } from '../../../src/keys/hsm-host/files.ts';
 import { RollbackMarks } from '../../../src/keys/hsm-host/rollback-marks.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
@@ -101,4 +102,14 @@ test('the files of an HSM are private, and erased when it is removed', () => {
   // The open descriptors still show the erased content.
   assert.deepEqual(readFileSync(`/proc/self/fd/${log}`), Buffer.alloc(9));
   closeAll(files);
+});
+
+test('a deleted folder of backups is created again, but not where the data folder is no longer mounted', async () => {
+  const backups = new BackupFiles(folder);
+  const write = () => backups.write('backup-22222222222', Buffer.from('backup'));
+  rmSync(join(folder, 'hsm-backups'), { recursive: true });
+  await assert.rejects(write(), { code: 'ENOENT' });
+  writeFileSync(join(folder, 'VERSION'), '');
+  await write();
+  assert.ok(backups.has('backup-22222222222'));
 });
