@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { openSqliteStore } from '../../../src/platform/database/sqlite/store.ts';
+import { waitFor } from '../../support/polling.ts';
 import { damageIndexEntry, findPage, overwrite, ROW_INDEX } from '../../support/sqlite-pages.ts';
 import { temporaryFolder } from '../audit/sample.ts';
 import { row } from './fixtures.ts';
@@ -44,6 +45,8 @@ test('corruption that a query runs into is reported without a check', async (t) 
   overwrite(path, offset, Buffer.alloc(bytes.length));
   await assert.rejects(store.get('note', 'second'), { code: 'corrupt' });
   assert.match(store.damage() ?? '', /malformed/);
+  // The store writes this file in the background, which must not overlap with the removal of the folder.
+  await waitFor('the marker of the damage', () => existsSync(`${path}-damaged`));
 });
 
 test('a damaged file header leads to the restore command', async (t) => {
