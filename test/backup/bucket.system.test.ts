@@ -29,7 +29,7 @@ import {
   serveFunction,
   shellBlocks,
 } from '../support/documents.ts';
-import { blockOf, ebsClient } from '../support/ebs.ts';
+import { allowUnencrypted, blockOf, ebsClient } from '../support/ebs.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { startFaultyProxy, usualFaults } from '../support/faulty-proxy.ts';
 import { waitFor } from '../support/polling.ts';
@@ -53,6 +53,7 @@ const backup = (command: string, ...args: string[]) =>
 const keys = () => Array.fromAsync(bucket.list(), ({ key }) => key);
 const damage = async () => (await verifyBucket(bucket, cipherOf(path('seal')))).damage.join('\n');
 const ciphertextDamage = async () => (await verifyCiphertext(bucket)).damage.join('\n');
+await allowUnencrypted(site.call);
 const snapshot = await ebs.upload({ 0: 'an unencrypted block ' });
 const blocks = await ebs.read(snapshot);
 

@@ -135,6 +135,7 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
     'x-amz-server-side-encryption-aws-kms-key-id': key,
   };
   await request('s3', `/invoices/${encodeURIComponent(MARKUP)}`, { method: 'PUT', body: 'x', headers });
+  await query('ec2', 'DisableEbsEncryptionByDefault', { Version: '2016-11-15' });
   await query('ec2', 'CreateVolume', { Version: '2016-11-15', AvailabilityZone: 'us-east-1a', Size: '1' });
 
   const page = await open(t, '/custody');

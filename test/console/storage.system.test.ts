@@ -277,7 +277,10 @@ test('the usage of the account is shown with its limit', async (t) => {
 });
 
 test('an unencrypted volume is marked, and the default encryption then forbids another', async (t) => {
-  const page = await open(t, '/volumes/create');
+  const page = await open(t, '/volumes');
+  await submit(await openDialog(page, 'Allow unencrypted'), 'Allow unencrypted');
+  await button(page, 'Always encrypt').waitFor();
+  await link(page, 'Create volume').click();
   await page.getByRole('checkbox', { name: 'Encrypt this volume' }).uncheck();
   await button(page, 'Create volume').click();
   await sees(page, 'Not encrypted');

@@ -114,8 +114,8 @@ test('for a role, the advice detaches its policy', async () => {
 });
 
 test('the advice stops sharing a snapshot', async () => {
-  const snapshot =
-    await run(`volume=$(aws ec2 create-volume --size 1 --availability-zone us-east-1a --query VolumeId --output text)
+  const snapshot = await run(`aws ec2 disable-ebs-encryption-by-default > /dev/null
+    volume=$(aws ec2 create-volume --size 1 --availability-zone us-east-1a --query VolumeId --output text)
     until id=$(aws ec2 create-snapshot --volume-id $volume --query SnapshotId --output text); do sleep 1; done
     until aws ec2 modify-snapshot-attribute --snapshot-id $id --attribute createVolumePermission \\
       --operation-type add --user-ids ${firm.partner}; do sleep 1; done

@@ -4,8 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { filesIn } from '../backup/site.ts';
-import { policyOf, succeeded } from '../support/any-service.ts';
+import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { ebsClient } from '../support/ebs.ts';
+import { NbdClient } from '../support/nbd-client.ts';
 import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
@@ -204,19 +206,58 @@ test('encryption by default and its key apply to one account in one Region', asy
   const keyOfNew = async (input = {}, caller: BotoCaller = as) =>
     (await describe(await create(input, caller), caller)).KmsKeyId;
   const { Arn } = JSON.parse(succeeded(await site.call('kms:CreateKey', {}, as))).KeyMetadata;
-  await ec2('EnableEbsEncryptionByDefault', {}, as);
+  assert.equal((await ec2('GetEbsEncryptionByDefault', {}, as)).EbsEncryptionByDefault, true);
   const managed = await keyOfNew({ Encrypted: false });
   assert.match(managed, /^arn:aws:kms:eu-west-3:/);
   await ec2('ModifyEbsDefaultKmsKeyId', { KmsKeyId: Arn }, as);
   assert.equal((await ec2('GetEbsDefaultKmsKeyId', {}, as)).KmsKeyId, Arn);
   assert.equal(await keyOfNew(), Arn);
   assert.equal(await keyOfNew({}, {}), undefined);
-  assert.equal(await keyOfNew({}, { ...as, ...other }), undefined);
+  assert.match(await keyOfNew({}, { ...as, ...other }), new RegExp(`:${OTHER}:key/`));
   await ec2('ResetEbsDefaultKmsKeyId', {}, as);
   assert.equal(await keyOfNew(), managed);
   await ec2('DisableEbsEncryptionByDefault', {}, as);
   assert.equal((await ec2('GetEbsEncryptionByDefault', {}, as)).EbsEncryptionByDefault, false);
   assert.equal(await keyOfNew(), undefined);
+  await ec2('EnableEbsEncryptionByDefault', {}, as);
+  assert.equal(await keyOfNew(), managed);
+});
+
+test('in a new account, a user without permissions on KMS stores no plaintext in a volume or snapshot', async () => {
+  const { AccessKey } = await site.operator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
+    'CreateAccount',
+    { AccountId: '444455556666' },
+  );
+  const credentials = { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
+  const iam = async (name: string, input: object = {}) =>
+    succeeded(await site.call(`iam:${name}`, { UserName: 'ordinary', ...input }, { credentials }));
+  const Action = ['ec2:*', 'ebs:*', 'lockholm:GetVolumeConnection'];
+  await iam('CreateUser');
+  await iam('PutUserPolicy', {
+    PolicyName: 'volumes',
+    PolicyDocument: policyOf({ Effect: 'Allow', Action, Resource: '*' }),
+  });
+  const user = { credentials: credentialsIn(await iam('CreateAccessKey')) };
+  const text = 'written with default settings';
+
+  // The first calls also create the key aws/ebs, and store the Region's defaults.
+  const [VolumeId = ''] = await Promise.all(
+    [1, 2, 3].map(async () => element(await site.ec2('CreateVolume', empty, user), 'volumeId')),
+  );
+  await site.ec2('AttachVolume', { VolumeId, ...place }, user);
+  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId }, user)));
+  const psk = Buffer.from(given.PreSharedKey, 'hex');
+  using nbd = await NbdClient.open({ port: given.Port, identity: given.Identity, psk }, VolumeId);
+  await nbd.write(0, Buffer.from(text));
+  const SnapshotId = await completed('CreateSnapshot', { VolumeId }, user.credentials);
+  await create({ SnapshotId }, user.credentials);
+  const ebs = ebsClient(site.s3, user);
+  const uploaded = await ebs.upload({ 0: text });
+  for (const id of [SnapshotId, uploaded]) assert.deepEqual(await ebs.read(id), { 0: 'writ' });
+
+  await site.operator('PruneBackup');
+  for (const folder of [site.server().volumes, site.path('repo')])
+    for (const [name, content] of await filesIn(folder)) assert.ok(!content.includes(text), name);
 });
 
 test('descendants share the data key under the same KMS key, and get a new one under another', async () => {

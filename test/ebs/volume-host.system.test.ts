@@ -30,7 +30,7 @@ import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
-import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
+import { allowUnencrypted, blockOf, ebsClient, putInput } from '../support/ebs.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
@@ -107,6 +107,7 @@ const a = clientOf(cluster.nodes[0] ?? assert.fail());
 const b = clientOf(cluster.nodes[1] ?? assert.fail());
 await waitFor('a leader', async () => (await a.leads()) || b.leads());
 const [leader, follower] = (await a.leads()) ? [a, b] : [b, a];
+await allowUnencrypted(a.send);
 const volume = await a.newVolume({ Encrypted: true });
 const CONTENT = Buffer.alloc(4096, 'ledger');
 

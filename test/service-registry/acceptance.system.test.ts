@@ -32,6 +32,7 @@ import {
 } from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
 import { lockholm } from '../support/command-line.ts';
+import { allowUnencrypted } from '../support/ebs.ts';
 import { NODES_DATABASE, needsOneServer } from '../support/one-server.ts';
 import { waitFor } from '../support/polling.ts';
 import { sql } from '../support/postgres.ts';
@@ -331,6 +332,7 @@ test('a rebuild would give each index the entries that the calls gave it', async
   const idOf = async (type: string) => (await taggedArns(call, type))[0]?.split('/').at(-1);
   const attachment = { VolumeId: await idOf('ec2:volume'), InstanceId: 'i-00000001', Device: 'sdf' };
   succeeded(await call('ec2:AttachVolume', attachment));
+  await allowUnencrypted(call);
   const volume = await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 });
   const snapshot = await call('ec2:CreateSnapshot', { VolumeId: element(succeeded(volume), 'volumeId') });
   const SnapshotId = element(succeeded(snapshot), 'snapshotId');

@@ -4,7 +4,12 @@ import { hash } from 'node:crypto';
 import { http } from '../../src/base/aws/shapes/ebs.ts';
 import { BLOCK_SIZE } from '../../src/keys/volume-host/layout.ts';
 import type { S3Call, S3Options } from '../s3/s3-raw.ts';
-import { succeeded } from './any-service.ts';
+import { type AnyCall, succeeded } from './any-service.ts';
+
+/** Turns encryption by default off in the caller's account and Region. */
+export async function allowUnencrypted(call: AnyCall, as?: S3Options): Promise<void> {
+  succeeded(await call('ec2:DisableEbsEncryptionByDefault', {}, as));
+}
 
 export const blockOf = (fill: string | Buffer): Buffer => Buffer.alloc(BLOCK_SIZE, fill);
 

@@ -1,4 +1,4 @@
-# An attached volume that is encrypted under a KMS key, and a snapshot of it.
+# An attached volume under a customer managed key, a snapshot of it, and a volume with default encryption.
 
 terraform {
   required_providers {
@@ -27,8 +27,6 @@ resource "aws_kms_key" "disks" {
   deletion_window_in_days = 7
 }
 
-resource "aws_ebs_encryption_by_default" "on" {}
-
 resource "aws_ebs_volume" "data" {
   availability_zone = data.aws_availability_zones.all.names[0]
   size              = var.size
@@ -36,6 +34,12 @@ resource "aws_ebs_volume" "data" {
   encrypted         = true
   kms_key_id        = aws_kms_key.disks.arn
   tags              = { Name = "data" }
+}
+
+# This volume is encrypted under the AWS managed key aws/ebs.
+resource "aws_ebs_volume" "scratch" {
+  availability_zone = data.aws_availability_zones.all.names[0]
+  size              = 1
 }
 
 resource "aws_volume_attachment" "data" {

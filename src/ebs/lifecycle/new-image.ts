@@ -10,6 +10,7 @@ import type { ServiceCall } from '@lockholm/platform/service/operation';
 import type { Ec2 } from '../dependencies.ts';
 import { incorrectState } from '../errors.ts';
 import { inheritKey, newImageKey } from '../model/data-keys.ts';
+import { storeDefaults } from '../model/defaults.ts';
 import { writerOf } from '../model/disk-usage.ts';
 import { descentFrom, recordRead } from '../model/provenance.ts';
 import { GIB, type ImageRecord, type SnapshotRecord, snapshotTable } from '../model/rows.ts';
@@ -58,6 +59,7 @@ export async function newImage(
   const { id, size, tags, source } = request;
   if (source) requireReady(source.value);
   await requireQuota(ec2, call, id);
+  await storeDefaults(ec2.rows, call);
   const content = await createContent(ec2, call, undo, request);
   if (source) recordRead(call, source.value, content);
   const image = {

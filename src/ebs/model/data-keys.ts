@@ -7,17 +7,12 @@ import type { Call, Caller } from '@lockholm/base/aws/call';
 import type * as kms from '@lockholm/base/aws/shapes/kms';
 import type { InputOf, NameIn, OutputOf } from '@lockholm/base/aws/shapes/operation-model';
 import { ServiceError } from '@lockholm/base/errors';
-import {
-  type AccountRegion,
-  accountRegionPrefix,
-  assertDefined,
-  parseKmsArn,
-  type Region,
-} from '@lockholm/base/ids';
+import { type AccountRegion, assertDefined, parseKmsArn, type Region } from '@lockholm/base/ids';
 import { DATA_KEY_SIZE } from '@lockholm/keys/volume-host/layout';
 import { NEWEST_TLS } from '@lockholm/platform/api/pipeline';
 import type { Platform } from '@lockholm/platform/service/platform';
-import { defaultsTable, type Grant, type ImageKey, type ImageRecord } from './rows.ts';
+import { findDefaults } from './defaults.ts';
+import type { Grant, ImageKey, ImageRecord } from './rows.ts';
 
 export const MANAGED_KEY = 'alias/aws/ebs';
 
@@ -90,15 +85,15 @@ export async function chooseKey(
   source?: ImageKey,
   isForeign = false,
 ): Promise<string | undefined> {
-  const defaults = (await rows.get(defaultsTable, accountRegionPrefix(scope)))?.value;
-  if (!Encrypted && !source && !defaults?.isEnabled) {
+  const { defaults } = await findDefaults(rows, scope);
+  if (!Encrypted && !source && !defaults.isEnabled) {
     if (!KmsKeyId) return undefined;
     throw new ServiceError(
       'InvalidParameterDependency',
       'The parameter KmsKeyId requires the parameter Encrypted to be set.',
     );
   }
-  return KmsKeyId || (source && !isForeign ? source.keyArn : (defaults?.keyArn ?? MANAGED_KEY));
+  return KmsKeyId || (source && !isForeign ? source.keyArn : (defaults.keyArn ?? MANAGED_KEY));
 }
 
 /**

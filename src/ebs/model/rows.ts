@@ -243,5 +243,5 @@ export interface EncryptionDefaults {
   readonly keyArn?: string;
 }
 
-/** Ids are `<account>/<region>/`. */
+/** Ids are `<account>/<region>/`. Only `findDefaults` knows whether a row's `isEnabled` is in effect. */
 export const defaultsTable = defineTable<EncryptionDefaults>({ ...common, name: 'volume-defaults' });

@@ -1,6 +1,7 @@
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operation } from '../dependencies.ts';
 import { imagesAndGrantsOf, scheduleRemoval } from '../lifecycle/cleanup.ts';
+import { storeDefaults } from '../model/defaults.ts';
 import { snapshotTable } from '../model/rows.ts';
 import { onOwnSnapshot } from '../requests/condition-keys.ts';
 import { withShares } from './snapshot-attributes.ts';
@@ -14,11 +15,13 @@ export const deleteSnapshot = operation('DeleteSnapshot', {
   accepts: 'all',
   audit: ['SnapshotId'],
   readOnly: false,
-  run: (_input, call, found) =>
-    call.commit(
+  async run(_input, call, found, { rows }) {
+    await storeDefaults(rows, call);
+    await call.commit(
       joinChanges(
         withShares(snapshotTable.delete(found), found.value, []),
         scheduleRemoval(call, imagesAndGrantsOf(found.value), call.time),
       ),
-    ),
+    );
+  },
 });

@@ -5,29 +5,28 @@
 import type { ServiceCall } from '@lockholm/platform/service/operation';
 import { type Ec2, operation } from '../dependencies.ts';
 import { MANAGED_KEY, resolveKey } from '../model/data-keys.ts';
+import { findDefaults } from '../model/defaults.ts';
 import { defaultsTable, type EncryptionDefaults } from '../model/rows.ts';
 import { onRegion } from '../requests/condition-keys.ts';
 import { rowId } from '../resources.ts';
 
 const reading = { on: onRegion, accepts: 'all', audit: [], readOnly: true } as const;
 const writing = { ...reading, readOnly: false } as const;
-const INITIAL: EncryptionDefaults = { isEnabled: false };
 
-const responseOf = ({ isEnabled, keyArn = MANAGED_KEY } = INITIAL) => ({
+const responseOf = ({ isEnabled, keyArn = MANAGED_KEY }: EncryptionDefaults) => ({
   EbsEncryptionByDefault: isEnabled,
   KmsKeyId: keyArn,
 });
 
 const get = async (_input: unknown, call: ServiceCall, _found: null, { rows }: Ec2) =>
-  responseOf((await rows.get(defaultsTable, rowId(call, '')))?.value);
+  responseOf((await findDefaults(rows, call)).defaults);
 
 const set =
   (change: (before: EncryptionDefaults) => EncryptionDefaults): typeof get =>
   async (_input, call, _found, { rows }) => {
-    const id = rowId(call, '');
-    const found = await rows.get(defaultsTable, id);
-    const defaults = change(found?.value ?? INITIAL);
-    await call.commit(defaultsTable.upsert(id, found, defaults));
+    const { defaults: before, row } = await findDefaults(rows, call);
+    const defaults = change(before);
+    await call.commit(defaultsTable.upsert(rowId(call, ''), row, defaults));
     return responseOf(defaults);
   };
 

@@ -3,13 +3,16 @@
 import { startSite } from '../../backup/site.ts';
 import type { S3Options } from '../../s3/s3-raw.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
-import { ebsClient } from '../../support/ebs.ts';
+import { allowUnencrypted, ebsClient } from '../../support/ebs.ts';
 import { NbdClient } from '../../support/nbd-client.ts';
 import { waitFor } from '../../support/polling.ts';
 
 export const OTHER = '111122223333';
 
-/** With `repository`, the backup is in that existing folder. */
+/**
+ * Both accounts have encryption by default turned off in us-east-1, so that a test can create both kinds of
+ * volume. With `repository`, the backup is in that existing folder.
+ */
 export async function startVolumeSite(args: readonly string[] = [], repository?: string) {
   const site = await startSite(args, undefined, repository);
   const ec2 = async (name: string, input: object, as?: S3Options) =>
@@ -21,6 +24,7 @@ export async function startVolumeSite(args: readonly string[] = [], repository?:
   const other = {
     credentials: { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey },
   };
+  for (const as of [{}, other]) await allowUnencrypted(site.call, as);
   const stateOf = async (id: string) =>
     element(
       await (id.startsWith('vol')

@@ -11,7 +11,7 @@ import {
   policyOf,
   succeeded,
 } from '../../support/any-service.ts';
-import { ebsClient } from '../../support/ebs.ts';
+import { allowUnencrypted, ebsClient } from '../../support/ebs.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { waitFor } from '../../support/polling.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
@@ -61,6 +61,8 @@ export async function startSite() {
   const { AccessKey } = await callOperator(server.data, 'CreateAccount', { AccountId: OTHER_ACCOUNT });
   const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = AccessKey ?? assert.fail();
   const other = await withUser(server, clientOf(server, { accessKeyId, secretAccessKey }));
+  // Rows that involve KMS choose a key. The others use unencrypted volumes and snapshots.
+  for (const region of ['us-east-1', 'eu-west-1']) await allowUnencrypted(root.call, { region });
   let names = 0;
   const settled = async (id: string): Promise<string> => {
     const [action, member] = id.startsWith('vol') ? ['Volumes', 'VolumeId.1'] : ['Snapshots', 'SnapshotId.1'];

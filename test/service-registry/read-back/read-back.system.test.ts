@@ -12,6 +12,7 @@ import { services } from '../../../src/service-registry/index.ts';
 import { ec2Samples } from '../../ebs/samples.ts';
 import { cloudHsmSamples, iamSamples } from '../../platform/auth/sample-requests.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
+import { allowUnencrypted } from '../../support/ebs.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import {
@@ -65,6 +66,7 @@ succeeded(await call('iam:CreateUser', { UserName: 'old' }));
 succeeded(await call('iam:CreateGroup', { GroupName: 'old' }));
 await s3.createBucket({ Bucket: 'settings', ObjectLockEnabledForBucket: true });
 await s3.putObject({ Bucket: 'settings', Key: 'a', Body: 'a' });
+await allowUnencrypted(call);
 const volume = succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }));
 const VolumeId = element(volume, 'volumeId');
 const settings = settingsOf({

@@ -91,6 +91,8 @@ suite('Terraform', { concurrency: true }, () => {
   test('a volume is created, attached, grown and destroyed', async () => {
     const terraform = prepare('examples/terraform/volume');
     assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
+    const state = await terraform('state', 'pull');
+    assert.deepEqual(new Set(state.match(/"encrypted": \w+/g)), new Set(['"encrypted": true']));
     assert.match(
       await terraform('apply', '-auto-approve', '-var=size=20'),
       /0 added, 1 changed, 0 destroyed/,

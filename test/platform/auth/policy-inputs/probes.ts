@@ -3,7 +3,7 @@ import { generateKeyPairSync, hash } from 'node:crypto';
 import aws4 from 'aws4';
 import type { S3Options, S3Reply } from '../../../s3/s3-raw.ts';
 import { element, policyOf, succeeded } from '../../../support/any-service.ts';
-import { ebsClient } from '../../../support/ebs.ts';
+import { allowUnencrypted, ebsClient } from '../../../support/ebs.ts';
 import { requestMetadata, xksCaller } from '../../../support/xks.ts';
 import {
   ALLOW_ALL,
@@ -278,6 +278,7 @@ export const specified = (ResourceType: string, value: string) => ({
 async function createVolume(input: object): Promise<string> {
   return element(await run('ec2:CreateVolume', { AvailabilityZone: 'us-east-1b', ...input }), 'volumeId');
 }
+await allowUnencrypted(call);
 export const parentVolume = await createVolume({ Size: 2 });
 const snapshot = await run('ec2:CreateSnapshot', {
   VolumeId: parentVolume,

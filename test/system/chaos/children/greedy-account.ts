@@ -151,6 +151,7 @@ try {
   passed.push('regions');
 
   // By default, one NBD request leaves space for the uploads of others.
+  succeeded(await call('ec2:DisableEbsEncryptionByDefault', {}));
   const createVolume = async () => element(succeeded(await call('ec2:CreateVolume', ZONE)), 'volumeId');
   const [filled = '', rest = '', ...Resources] = await Promise.all(Array.from({ length: 152 }, createVolume));
   {
