@@ -44,7 +44,7 @@ function register(program: Command): void {
     const folder = { data: 'data', hostId: 'own' };
     const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder);
     await steps.markLost();
-    await steps.restore('127.0.0.1');
+    await steps.restore();
   });
 }
 

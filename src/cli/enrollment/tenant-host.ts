@@ -9,18 +9,17 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { messageOf } from '@lockholm/base/errors';
-import { assertDefined, parseAccountId } from '@lockholm/base/ids';
 import { addressText } from '@lockholm/base/net/address';
 import { splitList } from '@lockholm/base/text/comma-list';
 import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
-import { tenantMachineId } from '@lockholm/keys/hsm-host/tenant-machine-id';
 import { machineKinds } from '@lockholm/platform/machines/kinds';
 import type { HostFolder, RunningHost } from '@lockholm/server/supervisor/served-hsms';
 import { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { commandLine } from '../client/command-line.ts';
 import { ignoreError } from '../client/task.ts';
 import { providerIn } from '../declarations/provider.ts';
+import { isInstalledFolder } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 
@@ -158,12 +157,6 @@ export async function registerMachine(
   return { MachineId, Address, Port };
 }
 
-/** Whether a host in the account's list is the one whose data folder has this `hostId`. */
-export function isSameMachine({ MachineId, AddedBy }: model.HsmMachine, hostId: string | undefined): boolean {
-  const account = assertDefined(parseAccountId(AddedBy.split(':')[4] ?? ''), 'account');
-  return hostId !== undefined && MachineId === tenantMachineId(account, hostId);
-}
-
 /** Returns the account's entry for a host, if it has one. */
 export const describeRegistered = async (api: ApiClient, id: string): Promise<model.HsmMachine | undefined> =>
   (await api.call(model, 'ListHsmMachines', {})).Machines.find(({ MachineId }) => MachineId === id);
@@ -196,16 +189,17 @@ export async function awaitServer(
  */
 export function nextCommands(
   { Address, Clusters = [] }: model.HsmMachine,
-  { profile }: Pick<AddOptions, 'profile'>,
+  { data, profile }: Pick<AddOptions, 'data' | 'profile'>,
   flags: readonly string[] = [],
 ): readonly string[] {
-  const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
+  // Behind NAT, a command finds the HSMs through the host's data folder (hsm-client/own-host.ts).
+  const target = { profile, ...(!isOwnAddress(Address) && !isInstalledFolder(data) && { data }) };
   const unlocks = Clusters.filter(({ HsmIds }) => HsmIds.length > 0).map(
     ({ ClusterId, Region: region }) =>
-      `${commandLine({ profile, region }, 'key-store', 'unlock', ClusterId, ...flags)}  # unlocks its HSMs`,
+      `${commandLine({ ...target, region }, 'key-store', 'unlock', ClusterId, ...flags)}  # unlocks its HSMs`,
   );
   if (unlocks.length > 0) return unlocks;
-  return [commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn, ...flags)];
+  return [commandLine(target, 'key-store', 'create', 'my-store', ...flags)];
 }
 
 /** Returns the command that declares a machine to be the tenant's own. */

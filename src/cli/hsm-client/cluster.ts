@@ -23,15 +23,17 @@ import {
   readClusterProfile,
 } from './cluster-profile.ts';
 import { type Credentials, credentials, type HsmSession, withSession } from './login.ts';
+import { type LocatedHsm, locateHsms } from './own-host.ts';
 import { randomPassword } from './random-password.ts';
 import { parseAddress, type Selection } from './selection.ts';
 
+/** Describes a cluster. Pass its HSMs to `reportedAddress` or `trustedAddress` to connect to them. */
 export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
   const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {
     Filters: { clusterIds: [id] },
   });
   if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
-  return cluster;
+  return cluster.Hsms === undefined ? cluster : { ...cluster, Hsms: await locateHsms(api, cluster.Hsms) };
 }
 
 /** Returns the name of the hardware HSM that stores the cluster's keys, if any. */
@@ -57,28 +59,31 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
   `${HsmId} is ${State}. ${StateMessage}`;
 
 /**
- * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
- * that it controls, so the address must be on this machine, or on `host`, which the user named.
+ * Returns the address at which this machine reaches an HSM, according to the server. If `named`, the value of
+ * `--hsms-on`, is a single host, it replaces the reported host.
  */
-export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): TcpAddress {
-  const reported = parseAddress(EniIp);
-  if (host !== undefined) return onNamedHost(reported, host);
-  if (reported.host === 'localhost' || isOwnAddress(reported.host)) return reported;
-  throw new Failure(
-    `The server reports an HSM on ${reported.host}. The machine of the HSMs gets all keys, so name the one that you ` +
-      'expect: run the command again with --hsms-on HOST, or HOST,HOST for two.',
-    EXIT_USAGE,
-  );
+export function reportedAddress({ EniIp = '', LocalHost }: LocatedHsm, named?: string): TcpAddress {
+  const { host, port } = parseAddress(EniIp);
+  return { host: named?.includes(',') === false ? named : (LocalHost ?? host), port };
 }
 
 /**
- * Applies `--hsms-on`. A single host replaces the reported one, and a comma-separated list must contain it.
+ * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
+ * that it controls, so the address must be on this machine, or on a host that the user has `named`.
  */
-function onNamedHost(reported: TcpAddress, named: string): TcpAddress {
-  const hosts = splitList(named);
-  if (hosts.length === 1) return { ...reported, host: named };
-  if (hosts.includes(reported.host)) return reported;
-  throw new Failure(`The server reports an HSM on ${reported.host}, which is not one of ${named}.`);
+export function trustedAddress(hsm: LocatedHsm, named: string | undefined): TcpAddress {
+  const address = reportedAddress(hsm, named);
+  const { host } = parseAddress(hsm.EniIp ?? '');
+  if (named !== undefined) {
+    if (splitList(named).some((each) => each === host || each === address.host)) return address;
+    throw new Failure(`The server reports an HSM on ${host}, which is not one of ${named}.`);
+  }
+  if (address.host === 'localhost' || isOwnAddress(address.host)) return address;
+  throw new Failure(
+    `The server reports an HSM on ${host}. The machine of the HSMs gets all keys, so name the one that you ` +
+      'expect: run the command again with --hsms-on HOST, or HOST,HOST for two.',
+    EXIT_USAGE,
+  );
 }
 
 /**
@@ -105,10 +110,7 @@ export async function selectHsms(
     throw new Failure(
       `The cluster ${clusterId} has no HSM. To restore it: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
     );
-  const hsm = Hsms.map(({ EniIp = '' }) => ({
-    ...parseAddress(EniIp),
-    ...(host?.includes(',') === false && { host }),
-  }));
+  const hsm = Hsms.map((each) => reportedAddress(each, host));
   return { hsm, clusterId, data, trustAnchor: anchorPath(clusterId) };
 }
 

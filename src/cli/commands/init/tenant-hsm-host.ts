@@ -98,7 +98,7 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
       const machine = isRunning
         ? await awaitServer(api, own, { hasHadHsms: true })
         : assertDefined(await describeRegistered(api, own.MachineId), 'machine');
-      for (const text of [await replacement?.restore(own.Address), ...custodyNotes(machine, options)])
+      for (const text of [await replacement?.restore(), ...custodyNotes(machine, options)])
         if (text) print(`\n${text}`);
       const secrets = recovery === defaultSecretsFolder() ? [] : ['--secrets', recovery];
       return replacement === undefined ? nextCommands(machine, options, secrets) : [];

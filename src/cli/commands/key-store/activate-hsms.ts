@@ -14,11 +14,16 @@ import { type HsmState, hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import type { ApiClient } from '../../client/api-client.ts';
 import { poll, showStep } from '../../client/task.ts';
 import { adviseOnError } from '../../hsm-client/advice.ts';
-import { type AsAdmin, describeCluster, hsmText, trustedAddress } from '../../hsm-client/cluster.ts';
+import {
+  type AsAdmin,
+  describeCluster,
+  hsmText,
+  reportedAddress,
+  trustedAddress,
+} from '../../hsm-client/cluster.ts';
 import { anchorPath } from '../../hsm-client/cluster-profile.ts';
 import { connectToHsm } from '../../hsm-client/connect.ts';
 import { lastSeenGeneration } from '../../hsm-client/generations.ts';
-import { parseAddress } from '../../hsm-client/selection.ts';
 import { fetchUnverifiedIdentity } from '../../hsm-client/unverified-identity.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
@@ -116,14 +121,6 @@ async function unlockLocked(
   }
   return joining;
 }
-
-/**
- * Returns an HSM's address as the server reports it, but with `host` instead if that names a single machine.
- */
-const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): TcpAddress => ({
-  ...parseAddress(EniIp),
-  ...(host?.includes(',') === false && { host }),
-});
 
 async function connectUnverified(address: TcpAddress): Promise<HsmConnection> {
   const identity = identityFingerprint(await fetchUnverifiedIdentity(address));

@@ -21,12 +21,12 @@ import {
   awaitCluster,
   describeCluster,
   hsmText,
+  reportedAddress,
   requireProfile,
   selectHsms,
 } from '../../hsm-client/cluster.ts';
 import { anchorPath, readClusterProfile, saveClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { withSession } from '../../hsm-client/login.ts';
-import { parseAddress } from '../../hsm-client/selection.ts';
 import { readState, writePrivateFile, writeState } from '../../installation/user-state.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -181,14 +181,13 @@ export async function saveProfile(
   const saved = await readClusterProfile(clusterId);
   await writePrivateFile(anchorPath(clusterId), backup?.trustAnchor ?? secrets.trustAnchor);
   const { Hsms = [] } = await describeCluster(api, clusterId);
-  const named = host?.includes(',') === false && { host };
   await saveClusterProfile({
     ...saved,
     clusterId,
     ...(keyStore !== undefined && { keyStore }),
     server: api.endpoint.origin,
     host,
-    hsms: Hsms.map(({ EniIp = '' }) => addressText({ ...parseAddress(EniIp), ...named })),
+    hsms: Hsms.map((hsm) => addressText(reportedAddress(hsm, host))),
     passwordFile: secrets.passwordFile ? resolve(secrets.passwordFile) : saved?.passwordFile,
     unlockCodeFile: secrets.unlockCodeFile ? resolve(secrets.unlockCodeFile) : saved?.unlockCodeFile,
     sourceClusterId: secrets.sourceClusterId ?? saved?.sourceClusterId,
@@ -245,8 +244,8 @@ async function recordSecrets(
   }
   if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return [];
   const locations = await Promise.all(
-    Hsms.map(({ EniIp = '' }) =>
-      locateThisMachine(api.endpoint.hostname, parseAddress(EniIp).host).catch(() => undefined),
+    Hsms.map((hsm) =>
+      locateThisMachine(api.endpoint.hostname, reportedAddress(hsm).host).catch(() => undefined),
     ),
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);

@@ -12,15 +12,14 @@ import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { splitList } from '@lockholm/base/text/comma-list';
 import { hsmBackupsPath } from '@lockholm/keys/hsm-host/files';
-import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import type { HostFolder } from '@lockholm/server/supervisor/served-hsms';
 import { ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';
 import type { AddOptions } from '../../../enrollment/tenant-host.ts';
-import { isSameMachine } from '../../../enrollment/tenant-host.ts';
 import { ApprovalNeeded } from '../../../hsm-client/approval-needed.ts';
 import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
+import { isSameMachine } from '../../../hsm-client/own-host.ts';
 import { createPrivateFolder } from '../../../installation/user-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
@@ -75,15 +74,9 @@ export async function planMachineRestore(
     async markLost(): Promise<void> {
       for (const machine of lost) await markLostConfirmed(api, machine, options);
     },
-    /** Restores the clusters, and returns the text to print. The server reaches this machine at `address`. */
-    async restore(address: string): Promise<string> {
-      const hsmsOn = isOwnAddress(address) ? undefined : address;
-      const given = {
-        ...options,
-        zones,
-        hsmsOn,
-        ...(hsmsOn !== undefined && { secretsOn: 'hsms' as const }),
-      };
+    /** Restores the clusters, and returns the text to print. */
+    async restore(): Promise<string> {
+      const given = { ...options, zones };
       const texts: string[] = [];
       for (const plan of plans) {
         await storeBackup(plan, data);
@@ -102,11 +95,10 @@ export async function planMachineRestore(
 function awaitingApproval(
   error: unknown,
   { api, clusterId, secrets }: RestorePlan,
-  { restore, hsmsOn }: { readonly restore: string; readonly hsmsOn: string | undefined },
+  { restore }: { readonly restore: string },
 ): string {
   if (!(error instanceof ApprovalNeeded)) throw error;
   const flags = ['--secrets', restore, '--user', secrets.user];
-  if (hsmsOn !== undefined) flags.push('--hsms-on', hsmsOn, '--secrets-on', 'hsms');
   return (
     `${clusterId} has its keys, but the rest of the restore needs its quorum.\n${error.message}\n` +
     'Leave this host running, and run this on the same machine instead:\n' +
