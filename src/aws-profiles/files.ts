@@ -1,8 +1,9 @@
 /** Reads AWS's config and credentials files with the parser of the AWS SDK for JavaScript. */
-import { access, constants } from 'node:fs/promises';
+import { access, constants, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -49,8 +50,13 @@ export async function readProfiles(files: AwsFiles): Promise<Profiles> {
   return { files, config: sectionsIn(parsed.configFile), credentials: sectionsIn(parsed.credentialsFile) };
 }
 
-const exists = async (file: string): Promise<boolean> =>
-  (await access(file, constants.R_OK).then(() => true, ignoreMissing)) ?? false;
+async function exists(file: string): Promise<boolean> {
+  const stats = await stat(file).catch(ignoreMissing);
+  if (stats === undefined) return false;
+  // A pipe can be read only once, so it is left to the SDK.
+  await (stats.isFile() ? readCredentialFile(file) : access(file, constants.R_OK));
+  return true;
+}
 
 /**
  * Converts the names of settings to lower case. The `aws` command ignores their case, but the SDK's parser

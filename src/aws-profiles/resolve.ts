@@ -6,7 +6,9 @@
  * without it. docs/reference/profiles.md lists the differences from the `aws` command, and
  * test/cli/profile-cases.ts has the cases that are compared with botocore.
  */
-import { readFile } from 'node:fs/promises';
+
+import { messageOf } from '@lockholm/base/errors';
+import { readPemFile } from '@lockholm/base/files/text-file';
 import { ProfileError } from './errors.ts';
 import { type Environment, type Profiles, type Section, settingsOf } from './files.ts';
 import { type CredentialSource, findSource } from './source.ts';
@@ -130,12 +132,16 @@ export const withoutVariables = (env: Environment, names: RegExp): Environment =
       .filter(([name]) => !names.test(name)),
   );
 
-/** Returns the content of a CA bundle. Rejects with a ProfileError. */
-export const readCaBundle = (path: string, profile: string): Promise<string> =>
-  readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+/** Returns the content of a CA bundle. Throws a ProfileError. */
+export function readCaBundle(path: string, profile: string): string {
+  try {
+    return readPemFile(path);
+  } catch (error) {
+    const reason = (error as NodeJS.ErrnoException).code ?? messageOf(error);
     throw new ProfileError(
       'Invalid',
       profile,
-      `The CA bundle ${path} cannot be read (${code}): check AWS_CA_BUNDLE and ca_bundle.`,
+      `The CA bundle ${path} cannot be read (${reason}): check AWS_CA_BUNDLE and ca_bundle.`,
     );
-  });
+  }
+}

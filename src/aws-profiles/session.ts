@@ -3,9 +3,9 @@
  * expire.
  */
 import { exec } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import type { AwsCredentials } from '@lockholm/base/aws/credentials';
+import { readTextFile } from '@lockholm/base/files/text-file';
 import { parseAs } from '@lockholm/base/text/schema';
 import Type from 'typebox';
 import { ProfileError } from './errors.ts';
@@ -67,7 +67,7 @@ export async function openSession(source: CredentialSource, providers: SessionPr
       return runProcess(source.profile, source.command, providers.env);
     case 'web-identity': {
       const { RoleArn, RoleSessionName, DurationSeconds } = named(source.role);
-      const WebIdentityToken = (await readFile(source.tokenFile, 'utf8')).trim();
+      const WebIdentityToken = (await readTextFile(source.tokenFile)).trim();
       return providers.assumeRoleWithWebIdentity({
         RoleArn,
         RoleSessionName,

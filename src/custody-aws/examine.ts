@@ -2,8 +2,8 @@
  * Builds the report on AWS accounts from live accounts, from AWS responses that an earlier run has saved (a
  * *recording*), or from a demo. The AWS SDK is loaded only for live accounts.
  */
-import { readFile } from 'node:fs/promises';
 import { EXIT_USAGE, Failure } from '@lockholm/base/failure';
+import { LARGE_FILE, readTextFile } from '@lockholm/base/files/text-file';
 import type { Interaction, LiveOptions } from './collect/live.ts';
 import { Recording, RecordingError } from './collect/recording.ts';
 import { RegionError, surveyAccount } from './collect/survey.ts';
@@ -85,7 +85,7 @@ const parseSelection = ({ only = [], except = [] }: ExamineOptions): Selection |
 
 async function readRecording(file: string): Promise<Recording> {
   try {
-    return Recording.parse(await readFile(file, 'utf8'));
+    return Recording.parse(await readTextFile(file, LARGE_FILE));
   } catch (error) {
     throw error instanceof RecordingError ? new Failure(`${file}: ${error.message}`, EXIT_USAGE) : error;
   }

@@ -5,7 +5,7 @@
  */
 
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
-import { parse } from 'yaml';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import type { Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 
@@ -77,7 +77,7 @@ export const declaredFacts: Parser<readonly DeclaredFact[]> = (raw) => {
 
 function parsedText(raw: string): unknown {
   try {
-    return parse(raw);
+    return parseYaml(raw);
   } catch (error) {
     throw new NotAllowed(`a list of facts in YAML or JSON (${(error as Error).message.split('\n')[0]})`);
   }

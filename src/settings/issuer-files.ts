@@ -4,9 +4,9 @@
  * keys, and multi-party approval covers the keys and not just a path.
  */
 import { createPublicKey, type webcrypto } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { providerName } from '@lockholm/base/aws/issuers';
 import { messageOf } from '@lockholm/base/errors';
+import { readTextFileSync } from '@lockholm/base/files/text-file';
 import { SettingsError } from './problems.ts';
 import type { Settings } from './table.ts';
 
@@ -44,7 +44,7 @@ export function withIssuerKeys(settings: Settings): Settings {
       return { ...each, content: readKeySet(each.file) };
     } catch (error) {
       throw new SettingsError([
-        `web-identity-keys: ${each.file} cannot be used: ${messageOf(error)}. ` +
+        `web-identity-keys: ${each.file} cannot be used: ${messageOf(error).replace(/\.$/, '')}. ` +
           'For Kubernetes, write it with: kubectl get --raw /openid/v1/jwks',
       ]);
     }
@@ -53,9 +53,7 @@ export function withIssuerKeys(settings: Settings): Settings {
 }
 
 function readKeySet(file: string): string {
-  const bytes = readFileSync(file);
-  if (bytes.length > MAX_BYTES) throw new Error(`it has more than ${MAX_BYTES} bytes`);
-  const content = bytes.toString();
+  const content = readTextFileSync(file, { maxBytes: MAX_BYTES });
   const keys = keysIn(content);
   if (!Array.isArray(keys) || keys.length === 0) throw new Error('it is not JSON with a list of "keys"');
   keys.forEach(requirePublicKey);

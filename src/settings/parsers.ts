@@ -5,13 +5,14 @@
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
+import { findTildeProblem } from '@lockholm/base/files/tilde';
 import { parseAccountId, parseRegion, type Region } from '@lockholm/base/ids';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { isNetwork } from '@lockholm/base/net/trusted-proxies';
 import { splitList } from '@lockholm/base/text/comma-list';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import { type Device, readDevices } from '@lockholm/keys/hsm-host/devices';
-import { parse } from 'yaml';
 import { NotAllowed } from './problems.ts';
 
 /** Parses the raw value of a setting that names no path. */
@@ -52,8 +53,16 @@ export const optional =
   (raw) =>
     raw === '' ? null : parse(raw);
 
-/** Parses a non-empty path and makes it absolute. */
-export const path: PathParser<string> = (raw, folder) => resolve(folder, text(raw, 'a path'));
+/**
+ * Parses a non-empty path and makes it absolute. A home folder is refused rather than expanded, because the
+ * server and the operator's commands often run as different users.
+ */
+export const path: PathParser<string> = (raw, folder) => {
+  const given = text(raw, 'a path');
+  const problem = findTildeProblem(given, folder);
+  if (problem !== undefined) throw new NotAllowed(problem);
+  return resolve(folder, given);
+};
 
 /** Like `path`, but returns null for an empty string. */
 export const optionalPath: PathParser<string | null> = (raw, folder) =>
@@ -187,7 +196,7 @@ export const records =
 function yamlList(raw: unknown, allowed: string): readonly unknown[] {
   let items = raw;
   try {
-    if (typeof raw === 'string') items = parse(raw, { logLevel: 'error' }) ?? [];
+    if (typeof raw === 'string') items = parseYaml(raw) ?? [];
   } catch {
     throw new NotAllowed(allowed);
   }
@@ -195,7 +204,7 @@ function yamlList(raw: unknown, allowed: string): readonly unknown[] {
   return items;
 }
 
-/** Parses the id of an account. It must be a string, because a YAML number loses leading zeros. */
+/** Parses the id of an account. It must be a string, and not a YAML number. */
 export const accountId: Parser<string> = (raw) => {
   if (typeof raw === 'string' && parseAccountId(raw) !== undefined) return raw;
   throw new NotAllowed('the 12 digits of an account, in quotes');

@@ -1,8 +1,11 @@
 /** The sources of settings: flags, environment variables, a YAML file. Unknown names are refused. */
-import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { messageOf } from '@lockholm/base/errors';
+import { readTextFileSync, TextFileError } from '@lockholm/base/files/text-file';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
-import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, parseDocument } from 'yaml';
+import { isObject } from '@lockholm/base/text/json';
+import { isEmptyDocument, parseYamlDocument } from '@lockholm/base/text/yaml';
+import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode } from 'yaml';
 import { hsmVariables } from './hsm-variables.ts';
 import { SettingsError } from './problems.ts';
 import type { WrittenRow } from './table.ts';
@@ -68,7 +71,10 @@ export function readYaml(
 ): ReadonlyMap<string, SettingInput> {
   const path = resolve(cwd, file);
   const lines = new LineCounter();
-  const document = parseDocument(configText ?? readText(path), { lineCounter: lines, prettyErrors: false });
+  const document = parseYamlDocument(configText ?? readText(path), {
+    lineCounter: lines,
+    prettyErrors: false,
+  });
   const at = (offset: number) => `${file}:${lines.linePos(offset).line}`;
   const wrong = [...document.errors, ...document.warnings];
   if (wrong.length > 0) throw new SettingsError(wrong.map(({ pos, message }) => `${at(pos[0])}: ${message}`));
@@ -96,16 +102,22 @@ export function readYaml(
   return found;
 }
 
-/** Whether a YAML document has no content besides comments, or only the value `null`. */
-export const isEmptyDocument = ({ contents }: Document): boolean =>
-  contents === null || (isScalar(contents) && contents.value === null);
-
 function readText(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readTextFileSync(path);
   } catch (error) {
-    throw new SettingsError([`${path}: the configuration file cannot be read: ${(error as Error).message}`]);
+    if (error instanceof TextFileError) throw new SettingsError([error.message]);
+    throw new SettingsError([`${path}: the configuration file cannot be read: ${messageOf(error)}`]);
   }
+}
+
+/**
+ * Returns the values in a configuration file as far as they can be read, without validating any. A server may
+ * still be running with a file that its next start would refuse. Throws if the file cannot be opened.
+ */
+export function peekSettings(path: string): Readonly<Record<string, unknown>> {
+  const values: unknown = parseYamlDocument(readTextFileSync(path, { isLenient: true })).toJS();
+  return isObject(values) ? values : {};
 }
 
 /** The offset of the innermost part of the value that the path leads to. */
@@ -157,7 +169,7 @@ export function configuredDataFolder(
   if (file === undefined) return undefined;
   const path = resolve(cwd, file);
   try {
-    const inFile = parseDocument(readText(path)).get('data');
+    const inFile = peekSettings(path).data;
     const given = flags.data ?? env.LOCKHOLM_DATA;
     if (given === undefined && typeof inFile === 'string')
       return resolve(configFolder ?? dirname(path), inFile);

@@ -2,13 +2,13 @@
  * Parses the file of the setting `xks-allow-list`, which lists the hosts that external key stores may use:
  * docs/kms/external-key-stores.md.
  */
-import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
+import { readPemFile, readTextFileSync } from '@lockholm/base/files/text-file';
 import { certificatesIn } from '@lockholm/base/files/trust/validity';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import type { AllowedProxy } from '@lockholm/platform/service/platform';
-import { parse } from 'yaml';
 import { integer, networks, optionalPath, type PathParser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 
@@ -19,7 +19,7 @@ export const xksAllowList: PathParser<readonly AllowedProxy[]> = (raw, folder) =
   const file = optionalPath(raw, folder);
   if (file === null) return [];
   try {
-    const all = parse(readFileSync(file, 'utf8'), { schema: 'failsafe', prettyErrors: false }) ?? {};
+    const all = parseYaml(readTextFileSync(file), { schema: 'failsafe', prettyErrors: false }) ?? {};
     return Object.entries(requireMap(all, 'the file')).map(([host, entry]) =>
       parseEntry(host, requireMap(entry === '' ? {} : entry, host), dirname(file)),
     );
@@ -56,7 +56,7 @@ function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, fold
 }
 
 const certificates: PathParser<string> = (raw, folder) => {
-  const pem = readFileSync(path(raw, folder), 'utf8');
+  const pem = readPemFile(path(raw, folder));
   // Check the file here, because Node.js silently ignores a `ca` that it cannot parse.
   if (certificatesIn(pem).length === 0) throw new Error('a file of certificates in PEM');
   return pem;

@@ -54,7 +54,7 @@ test('a file must have public keys that can verify tokens, and is not quoted if 
     [set({ kty: 'EC', crv: 'P-256' }), /cannot be used/],
     [set(privateKey.export({ format: 'jwk' })), /a private key/],
     [set(publicKey.export({ format: 'jwk' })), /less than 2048 bits/],
-    [' '.repeat(40_000), /more than/],
+    [' '.repeat(40_000), /too large/],
   ] as const) {
     writeFileSync(join(folder.path, 'keys.json'), content);
     assert.throws(() => withIssuerKeys(settings), message);

@@ -2,12 +2,12 @@
  * The credential sources that only the AWS SDK implements: IAM Identity Center, `aws login`, and the role of
  * a container or an instance. Load this file on demand, because most profiles need none of them.
  */
-import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { fromHttp } from '@aws-sdk/credential-provider-http';
 import { fromLoginCredentials } from '@aws-sdk/credential-provider-login';
 import { fromSSO } from '@aws-sdk/credential-provider-sso';
 import type { AwsCredentials } from '@lockholm/base/aws/credentials';
+import { readTextFile } from '@lockholm/base/files/text-file';
 import { isObject } from '@lockholm/base/text/json';
 import { parseJson } from '@lockholm/base/text/parse-json';
 import { CredentialsProviderError } from '@smithy/core/config';
@@ -78,7 +78,7 @@ function remoteContainer(): URL | undefined {
 async function fromRemoteContainer(url: URL, handler: SdkHandler): Promise<SdkCredentials> {
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } =
     process.env;
-  const token = file ? (await readFile(file, 'utf8')).trim() : given;
+  const token = file ? (await readTextFile(file)).trim() : given;
   const { response } = await handler.handle(
     new HttpRequest({
       protocol: url.protocol,

@@ -19,7 +19,7 @@ export interface SdkSettings {
 /** Returns a profile's settings. Rejects with a ProfileError if its CA bundle cannot be read. */
 export async function readSdkSettings(resolved: ResolvedProfile): Promise<SdkSettings> {
   const { name: profile, caBundle } = resolved;
-  const ca = caBundle ? await readCaBundle(caBundle, profile) : undefined;
+  const ca = caBundle ? readCaBundle(caBundle, profile) : undefined;
   const clientSettings = (service: string) => ({
     profile,
     ...endpointSettings(resolved.endpointOf(service), resolved),

@@ -19,7 +19,7 @@ import { findUntrustedPart } from './trusted-path.ts';
  * @throws If the file does not exist, cannot be replaced, or fails that check. The old content is then
  * intact.
  */
-export async function rewriteFile(path: string, text: string, mode?: number): Promise<void> {
+export async function rewriteFile(path: string, text: string | Buffer, mode?: number): Promise<void> {
   const replace = (file: string, before: Stats) =>
     replaceFileDurably(file, text, mode ?? before.mode & 0o777, before);
   const isRoot = process.platform === 'linux' && process.geteuid?.() === 0;

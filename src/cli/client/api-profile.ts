@@ -169,7 +169,7 @@ export async function findServer(
   const local = mayUseFolder && usesFolder ? await readClientSettings(options.data) : {};
   const url = named || local.endpoint_url;
   const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
-  const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
+  const ca = bundle ? readCaBundle(bundle, profile.name) : undefined;
   const hasOneCertificate = ca?.match(/BEGIN CERTIFICATE/g)?.length === 1;
   const caFile = bundle
     ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE), hasOneCertificate }

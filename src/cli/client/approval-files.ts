@@ -3,24 +3,22 @@
  * that was run) and approval rules. The name `-` stands for standard input or output.
  */
 
-import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import type { SignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { readCredentialFile, readTextFile, readTextStream } from '@lockholm/base/files/text-file';
 import { printableJson } from '@lockholm/base/text/printable';
 import { Failure } from '../terminal/failure.ts';
 import { printJson } from '../terminal/output.ts';
 
-const MAX_LENGTH = 256 * 1024;
+const LIMIT = { maxBytes: 256 * 1024 };
 
-/** Reads a file, or standard input for `-`. Rejects with a Failure above 256 Ki characters. */
-export async function readText(path: string, what = 'a request, a finding or rules'): Promise<string> {
-  let text = '';
-  for await (const chunk of (path === '-' ? process.stdin : createReadStream(path)).setEncoding('utf8')) {
-    text += chunk;
-    if (text.length > MAX_LENGTH) throw new Failure(`${path} is too large for ${what}.`);
-  }
-  return text;
-}
+/** Reads a file, or standard input for `-`. Rejects with a Failure if it is not UTF-8, or is above 256 KiB. */
+export const readText = (path: string): Promise<string> =>
+  path === '-' ? readTextStream(process.stdin, 'standard input', LIMIT) : readTextFile(path, LIMIT);
+
+/** Like `readText`, for an age key or a share, whose comments may have any encoding. */
+export const readKeyText = (path: string): Promise<string> =>
+  path === '-' ? readText(path) : readCredentialFile(path);
 
 export const formatFile = (file: SignedFile): string => `${printableJson(file, 2)}\n`;
 

@@ -1,8 +1,8 @@
 /** Selects the configuration file for the commands that change it, and that create it if it is missing. */
-import { readFileSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
+import { readTextFileSync } from '@lockholm/base/files/text-file';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import { writtenRows } from '@lockholm/settings/table';
-import { parse } from 'yaml';
 import {
   DEFAULT_FILE,
   findFileBeside,
@@ -53,7 +53,7 @@ function checkReportedFile(file: string, env: Readonly<NodeJS.ProcessEnv>): stri
 function isSettingsFile(config: string): boolean {
   if (!/\.ya?ml$/.test(config)) return false;
   try {
-    const keys = Object.keys(parse(readFileSync(config, 'utf8')) ?? {});
+    const keys = Object.keys(parseYaml(readTextFileSync(config, { isLenient: true })) ?? {});
     return keys.every((key) => writtenRows.some((row) => row.key === key));
   } catch {
     return false;

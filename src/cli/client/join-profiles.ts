@@ -6,7 +6,8 @@
 import { hash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { awsFiles } from '@lockholm/aws-profiles/files';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import {
   caBundleLine,
   configSection,
@@ -109,7 +110,7 @@ function profilesOf({ account, name, administrator, root }: JoinFile, wanted: st
  * Whether the file still needs the section. Rejects with Failure if it has a different profile of that name.
  */
 async function isMissing(path: string, name: string, section: string): Promise<boolean> {
-  const text = (await readFileIfExists(path)) ?? '';
+  const text = (await readCredentialFile(path).catch(ignoreMissing)) ?? '';
   if (`\n${text}`.includes(`\n${section}`)) return false;
   if (!namesProfile(text, name)) return true;
   throw new Failure(`${path} has a profile ${name} already: name another one with --profile.`);

@@ -4,8 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { readPemFile } from '@lockholm/base/files/text-file';
 import { printable } from '@lockholm/base/text/printable';
 import type { AccessKeySecret } from '@lockholm/operator/accounts/access-key-secret';
 import {
@@ -59,13 +60,13 @@ export async function joinInput({ out, url, ca, request }: KeyOptions & { readon
     if (existsSync(out)) throw new Failure(`${out} exists. Name a new file.`);
     await checkProfileLocation(out, undefined);
   }
-  const CaBundle = ca && (await readCaBundle(ca));
+  const CaBundle = ca && readCaBundle(ca);
   return { Endpoint: url, CaBundle, WithJoinFile: out === undefined ? undefined : true };
 }
 
-/** Returns the certificates of a file, in PEM. Rejects with a Failure if it has none. */
-export async function readCaBundle(path: string): Promise<string> {
-  const certificates = onlyCertificates(await readFile(path, 'utf8'));
+/** Returns the certificates of a file, in PEM. Throws a Failure if it has none. */
+export function readCaBundle(path: string): string {
+  const certificates = onlyCertificates(readPemFile(path));
   if (certificates !== undefined) return certificates;
   throw new Failure(`${path} is not a file of certificates in PEM.`, EXIT_USAGE);
 }

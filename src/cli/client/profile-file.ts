@@ -3,11 +3,12 @@
  * they create a key, so that its secret is not lost to a failed write.
  */
 
-import { access, constants, open, realpath, stat } from 'node:fs/promises';
+import { access, constants, open, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { areWellFormed } from '@lockholm/base/aws/credentials';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { rewriteFile } from '@lockholm/base/files/rewrite-file';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import {
   credentialsSection,
   hasProfile,
@@ -85,7 +86,7 @@ const hasKey = (section: string, id: string): boolean => KEY_ID.exec(section)?.[
 export async function filesWithKey(files: readonly string[], id: string): Promise<readonly string[]> {
   const found = new Set<string>();
   for (const file of files) {
-    const text = await readFileIfExists(file).catch(() => undefined);
+    const text = await readCredentialFile(file).catch(() => undefined);
     if (sectionsOf(text ?? '').some((section) => hasKey(section, id))) found.add(await realpath(file));
   }
   return [...found];
@@ -99,19 +100,19 @@ export async function replaceKey(files: readonly string[], id: string, key: Prof
       .replace(KEY_ID, (_, name) => name + key.accessKeyId)
       .replace(SECRET, (_, name) => name + key.secretAccessKey);
   for (const file of files) {
-    const sections = sectionsOf((await read(file)) ?? '');
-    await rewriteFile(
-      file,
-      sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join(''),
-      0o600,
-    );
+    // Latin-1 maps each byte to one character, so comments in any encoding keep their bytes.
+    const sections = sectionsOf(await readFile(file, 'latin1'));
+    const text = sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join('');
+    await rewriteFile(file, Buffer.from(text, 'latin1'), 0o600);
   }
 }
 
 const read = (file: string): Promise<string | undefined> =>
-  readFileIfExists(file).catch((error: Error) => {
-    throw unusable(file, error);
-  });
+  readCredentialFile(file)
+    .catch(ignoreMissing)
+    .catch((error: Error) => {
+      throw unusable(file, error);
+    });
 
 const unusable = (file: string, error: Error): Failure =>
   new Failure(`${file} cannot be used: ${error.message}. Name another file.`, undefined, error);

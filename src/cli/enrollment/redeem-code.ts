@@ -46,7 +46,7 @@ export interface MachineCode {
 export async function readCodes<T>(argument: string, parse: (text: string) => T): Promise<T> {
   if (argument !== '-') return parse(argument);
   if (terminal.input.isTTY) return askHidden('Code: ', '', (text) => parse(text.trim()));
-  const text = await readText('-', 'a code');
+  const text = await readText('-');
   askOnControllingTerminal();
   if (text.trim() === '') throw refusal('Standard input has no code.');
   return parse(text.trim());

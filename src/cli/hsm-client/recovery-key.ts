@@ -2,10 +2,11 @@
  * Creates and reads recovery keys: the age keys that decrypt the HSM backups from a tenant's own machines.
  * They are files in the tenant's secrets folder. See docs/internals/formats/hsm-image.md.
  */
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createIdentity, identitiesIn, recipientOf } from '@lockholm/base/crypto/age';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import { writePrivateFile } from '../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
@@ -21,7 +22,7 @@ export const defaultSecretsFolder = (): string => join(homedir(), 'lockholm-secr
 
 /** Rejects with a Failure unless the file is one from age-keygen. */
 export async function readRecoveryKey(file: string): Promise<RecoveryKey> {
-  const [identity = ''] = identitiesIn(await readFile(file, 'utf8'));
+  const [identity = ''] = identitiesIn(await readCredentialFile(file));
   const recipient = await recipientOf(identity).catch(() => '');
   if (/^age1[a-z0-9]{58}$/.test(recipient)) return { file, identity, recipient };
   throw new Failure(`${file} is damaged, or is not a recovery key.`, EXIT_USAGE);

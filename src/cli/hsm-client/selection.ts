@@ -1,7 +1,7 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readPemFile, TextFileError } from '@lockholm/base/files/text-file';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import { splitList } from '@lockholm/base/text/comma-list';
 import { CLOUDHSM_PORT } from '@lockholm/keys/hsm/protocol/values';
@@ -147,12 +147,13 @@ async function findClusterHsms(data: string, clusterId: string): Promise<readonl
 /** Reads the trust anchor as PEM text. Rejects with a Failure. */
 export async function readAnchor(file: string): Promise<string> {
   try {
-    const text = await readFile(file, 'utf8');
+    const text = readPemFile(file);
     // From a key store's secrets file, return only the certificate, because callers save it and send it to
     // HSMs.
     const store = parseSecrets(text);
     return store === undefined ? text : (store.trustAnchor ?? '');
   } catch (error) {
+    if (error instanceof TextFileError) throw error;
     throw new Failure(
       `The trust anchor ${file} cannot be read (${(error as NodeJS.ErrnoException).code}). It is the certificate of ` +
         'your CA with which the cluster was initialized: customerCA.crt in the guide.',

@@ -7,13 +7,14 @@
  * text with the server's own reader.
  */
 
-import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { rewriteFile } from '@lockholm/base/files/rewrite-file';
+import { readTextFile, TextFileError } from '@lockholm/base/files/text-file';
+import { isEmptyDocument, parseYamlDocument } from '@lockholm/base/text/yaml';
 import { checkEachSetting, loadSettings, SettingsError } from '@lockholm/settings/settings';
-import { isEmptyDocument, type SettingSources } from '@lockholm/settings/sources';
-import { type Document, isMap, isSeq, parseDocument } from 'yaml';
+import type { SettingSources } from '@lockholm/settings/sources';
+import { type Document, isMap, isSeq } from 'yaml';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 /** An item of the setting `facts`, without its author and date. */
@@ -51,7 +52,7 @@ export class DeclarationsFile {
     this.path = path;
     this.isNew = text === undefined;
     this.#original = text ?? '';
-    this.#document = parseDocument(this.#original);
+    this.#document = parseYamlDocument(this.#original);
     const [error] = this.#document.errors;
     const { contents } = this.#document;
     const facts = this.#document.get('facts');
@@ -65,7 +66,8 @@ export class DeclarationsFile {
   }
 
   static async open(path: string): Promise<DeclarationsFile> {
-    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    const text = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
+      if (error instanceof TextFileError) throw error;
       if (error.code === 'ENOENT') return undefined;
       throw new Failure(`${path} cannot be read: ${error.message}`, EXIT_USAGE, error);
     });

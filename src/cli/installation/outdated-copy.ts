@@ -4,9 +4,11 @@
  */
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { TextFileError } from '@lockholm/base/files/text-file';
 import { type Consequence, consequenceOf } from '@lockholm/settings/outdated';
 import { loadSettings, type Settings, SettingsError } from '@lockholm/settings/settings';
 import { settingRows } from '@lockholm/settings/table';
+import { readSettingsCopy } from './settings-copy.ts';
 
 /** How a restore would suffer from an outdated setting. */
 export interface Harm {
@@ -47,9 +49,11 @@ export function readAsRestored(copy: string, path: string, data?: string): Setti
       env: {},
       cwd: configFolder,
       configFolder,
+      configText: readSettingsCopy(copy),
     });
   } catch (error) {
-    if (error instanceof SettingsError) return undefined;
+    const isUnreadable = error instanceof TextFileError || 'syscall' in (error as Error);
+    if (error instanceof SettingsError || isUnreadable) return undefined;
     throw error;
   }
 }

@@ -3,14 +3,14 @@
  * file that was not named explicitly is used only if an attacker could not have planted it.
  */
 
-import { lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, realpathSync, statSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isWithin } from '@lockholm/base/files/disks';
 import { SettingsError } from '@lockholm/settings/problems';
+import { peekSettings } from '@lockholm/settings/sources';
 import { writtenRows } from '@lockholm/settings/table';
-import { parse } from 'yaml';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 export const DEFAULT_FILE = 'lockholm.yaml';
@@ -55,8 +55,7 @@ export function isInstalledFolder(data: string): boolean {
 /** Whether the absolute path `data` is the data folder of this configuration file. */
 export function hasDataFolder(file: string, data: string): boolean {
   try {
-    const settings = parse(readFileSync(file, 'utf8'), { logLevel: 'error' });
-    const folder = resolve(dirname(file), settings?.data ?? 'data');
+    const folder = resolve(dirname(file), String(peekSettings(file).data ?? 'data'));
     // `data` is compared as it is, because a stranger could redirect a link after this check.
     return data === folder || data === realPathOf(folder);
   } catch {
@@ -129,7 +128,7 @@ function apiProcessFolders(base: string, settings: Readonly<Record<string, unkno
  */
 function apiProcessFoldersOfFile(file: string): readonly string[] {
   try {
-    return apiProcessFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
+    return apiProcessFolders(dirname(file), peekSettings(file));
   } catch (error) {
     // The API process can change the mode of its user's files, and may have hidden this one. Assume the
     // worst: that it can write everywhere.

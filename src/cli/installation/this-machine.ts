@@ -3,11 +3,11 @@
  * hosts keep their configuration file in the same place.
  */
 import { lookup } from 'node:dns/promises';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { type KindName, kindNames } from '@lockholm/platform/machines/names';
-import { parseDocument } from 'yaml';
+import { peekSettings } from '@lockholm/settings/sources';
 
 /** The caveat that ends every message about the protection that a key host provides. */
 export const LIMIT_OF_KEY_HOST =
@@ -16,7 +16,7 @@ export const LIMIT_OF_KEY_HOST =
 /** Returns the kind of host that a configuration file is for, or undefined for a server or a missing file. */
 export function kindOfFile(file: string | undefined): KindName | undefined {
   if (file === undefined || !existsSync(file)) return undefined;
-  const as = parseDocument(readFileSync(file, 'utf8')).get('as');
+  const { as } = peekSettings(file);
   return kindNames.find((kind) => kind === as);
 }
 

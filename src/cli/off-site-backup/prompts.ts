@@ -20,7 +20,7 @@ export async function askForKey(issuer: CodeIssuer): Promise<string> {
     throw refusal(`That is not a code from the ${machine}. Its code is "${issuer}:" and 43 more characters.`);
   };
   if (terminal.input.isTTY) return askHidden(`Code from the ${machine}: `, '', parse);
-  const text = await readText('-', 'a code');
+  const text = await readText('-');
   askOnControllingTerminal();
   return parse(text);
 }

@@ -35,6 +35,7 @@ import type { FindShares } from '../client/seal-shares.ts';
 import { fetchKey } from '../enrollment/redeem-code.ts';
 import { DeclarationsFile } from '../installation/declarations-file.ts';
 import { setMachines } from '../installation/machine-settings.ts';
+import { readSettingsCopy } from '../installation/settings-copy.ts';
 import { describeUnusableCertificates } from '../setup/certificates.ts';
 import { adoptKeys, type Codes } from '../setup/enrollments.ts';
 import type { Answers } from '../setup/questions.ts';
@@ -282,7 +283,7 @@ export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly 
 async function writeSettings(plan: RestorePlan): Promise<void> {
   const { layout, recovery, changes } = plan;
   if (!existsSync(layout.settings))
-    await ensureFile(layout.settings, await readFile(join(recovery, SETTINGS_COPY)), PRIVATE);
+    await ensureFile(layout.settings, readSettingsCopy(join(recovery, SETTINGS_COPY)), PRIVATE);
   const file = await DeclarationsFile.open(layout.settings);
   for (const [key, value] of Object.entries(changes)) file.set(key, value);
   if (file.has('machines')) setMachines(file, plan.settings);

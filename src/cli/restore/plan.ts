@@ -18,7 +18,9 @@ import { connectToStore } from '@lockholm/platform/database/postgres/connect';
 import { backupBucket } from '@lockholm/settings/backup';
 import { hostsIn } from '@lockholm/settings/machine-entries';
 import { loadSettings, type Settings } from '@lockholm/settings/settings';
+import type { SettingSources } from '@lockholm/settings/sources';
 import { layoutFor } from '../installation/layout.ts';
+import { readSettingsCopy } from '../installation/settings-copy.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { refuseDevelopmentData } from '../setup/development-data.ts';
 import { type Codes, type HostEnrollment, planEnrollments } from '../setup/enrollments.ts';
@@ -95,8 +97,11 @@ export function draftRestore(
       `${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote. For a tenant’s secrets without it, add --as tenant-hsm-host.`,
     );
   const changes = changesFromFlags(given, recovery, config, config === layout.settings);
-  const load = (applied: RestoreDraft['changes']) =>
-    loadWithChanges(config, dirname(layout.settings), applied);
+  const file = {
+    configFolder: dirname(layout.settings),
+    ...(config !== layout.settings && { configText: readSettingsCopy(config) }),
+  };
+  const load = (applied: RestoreDraft['changes']) => loadWithChanges(config, file, applied);
   let settings = load(changes);
   // Loading validates a change, and updates the defaults that depend on it, such as paths in the data folder.
   const change = (key: string, value: string | undefined): void => {
@@ -174,9 +179,13 @@ function replaceOnDemandBackupFolder(inFile: Settings, current: Settings): strin
 /** Whether a file in a mount point was left by an earlier restore into its subfolder `data`. */
 const isOfNestedRestore = (name: string): boolean => name === 'data' || name.startsWith('.data.');
 
-function loadWithChanges(config: string, configFolder: string, changes: RestoreDraft['changes']): Settings {
+function loadWithChanges(
+  config: string,
+  file: Pick<SettingSources, 'configFolder' | 'configText'>,
+  changes: RestoreDraft['changes'],
+): Settings {
   const flags = Object.fromEntries(passedSettings.map(({ name, key }) => [name, changes[key]]));
-  return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', configFolder }));
+  return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', ...file }));
 }
 
 /**

@@ -3,7 +3,7 @@
 import { homedir } from 'node:os';
 import { messageOf } from '@lockholm/base/errors';
 import { joinList } from '@lockholm/base/text/comma-list';
-import { readYaml, type SettingInput, settingInput } from '@lockholm/settings/sources';
+import { readYaml, type SettingInput, type SettingSources, settingInput } from '@lockholm/settings/sources';
 import { asUsageError } from '../installation/settings-file.ts';
 import { isPreviewSetting } from '../program/previews.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -30,13 +30,14 @@ const NEEDS = {
  * Returns the validated answers from the flags and the `--answers` file. Flags take precedence. Throws
  * Failure.
  */
-export function readAnswers(flags: Answers): Answers {
+export function readAnswers(flags: Answers, source: Pick<SettingSources, 'configText'> = {}): Answers {
   const cwd = process.cwd();
   const { answers: file } = flags;
   // Accept the key `as`, because the configuration file of a key, HSM or volume host is also read as an
   // answers file.
   const names = { env: [], keys: [...all.map(({ key }) => key), 'as'] };
-  const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, { cwd }, names));
+  const inFile =
+    file === undefined ? undefined : asUsageError(() => readYaml(file, { cwd, ...source }, names));
   const answers: Record<string, string> = {};
   const fromFlag = (key: string) => {
     const flag = flags[key];

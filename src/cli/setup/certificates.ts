@@ -3,9 +3,9 @@
  * restored. Certificates are renewed more often than that folder is updated, so its copies are often old.
  * `doctor` therefore tolerates a copy from before a renewal, and `init --restore` reports an expired one.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
+import { readPemFile } from '@lockholm/base/files/text-file';
 import { certificatesIn, Validity } from '@lockholm/base/files/trust/validity';
 import { serverFiles } from '@lockholm/operator/tls/tls';
 import type { Settings } from '@lockholm/settings/settings';
@@ -38,7 +38,7 @@ export function findRenewedCertificates(settings: Settings, folder: string): rea
       const source = serverFiles(row.flag, join(folder, cert.copy), join(folder, key.copy));
       const saved = source.read();
       source.check(saved);
-      const present = readFileSync(cert.path, 'utf8');
+      const present = readPemFile(cert.path);
       return saved.cert !== present && namesOf(saved.cert) === namesOf(present) ? { cert, key } : [];
     } catch {
       // The caller reports a missing or damaged file when it compares the files one by one.
@@ -71,7 +71,7 @@ export function describeUnusableCertificates(settings: Settings, readable: Setti
   const ofAuthorities = AUTHORITIES.flatMap((name) => {
     const path = readable[name];
     if (path === null) return [];
-    const reason = findProblem(() => new Validity(readFileSync(path, 'utf8'), 'authorities'));
+    const reason = findProblem(() => new Validity(readPemFile(path), 'authorities'));
     return reason === undefined
       ? []
       : `The server cannot use ${settings[name]}: ${reason}. Replace that file with the CA's current certificate.`;

@@ -5,7 +5,9 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile, readPemFile } from '@lockholm/base/files/text-file';
 import { assertDefined, FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { DIRECT } from '@lockholm/base/net/outgoing';
 import type { AccessKeySecret } from '@lockholm/operator/accounts/access-key-secret';
@@ -27,7 +29,7 @@ export async function createCompany(
   file: string,
   clientLines: string,
 ): Promise<void> {
-  const before = await readFile(file, 'utf8');
+  const before = await readCredentialFile(file);
   if (hasProfile(before, COMPANY)) return;
   const section = (profile: string, key: AccessKeySecret | undefined) => {
     const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = assertDefined(key, 'access key');
@@ -44,7 +46,7 @@ export async function createCompany(
     added =
       section(COMPANY, made.AccessKey) + section(`${COMPANY}-administrator`, made.Administrator?.AccessKey);
   }
-  await replaceFileDurably(file, before + added, 0o600);
+  await replaceFileDurably(file, Buffer.concat([await readFile(file), Buffer.from(added)]), 0o600);
 }
 
 /**
@@ -56,7 +58,8 @@ export async function createCompany(
  */
 export async function openAsRoot(settings: Settings): Promise<ApiClient | undefined> {
   const { data, recoveryFolder, signInAccount, tlsCert, tls } = settings;
-  const text = recoveryFolder && (await readFileIfExists(join(recoveryFolder, 'credentials')));
+  const text =
+    recoveryFolder && (await readCredentialFile(join(recoveryFolder, 'credentials')).catch(ignoreMissing));
   const profile = signInAccount === FIRST_ACCOUNT ? 'default' : COMPANY;
   const credentials = credentialsIn(parseSection(text ?? '', profile));
   if (credentials === undefined) return undefined;
@@ -64,7 +67,7 @@ export async function openAsRoot(settings: Settings): Promise<ApiClient | undefi
   const trusted = tlsCert ?? (tls === 'auto' ? authorityPath(data) : undefined);
   // Trust only the first certificate of the chain, because its CAs have also signed other servers'
   // certificates.
-  const ca = trusted && new X509Certificate(await readFile(trusted)).toString();
+  const ca = trusted && new X509Certificate(readPemFile(trusted)).toString();
   const anyName = { allowPartialTrustChain: true, checkServerIdentity: () => undefined };
   const local = { endpoint: new URL(Endpoint), region, credentials, ca, tls: anyName };
   return new ApiClient(local, {}, { ...DIRECT, ca });

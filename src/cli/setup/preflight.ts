@@ -9,14 +9,16 @@
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@lockholm/base/errors';
 import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
 import { existingPart, isInMemory, isWithin } from '@lockholm/base/files/disks';
+import { readPemFile, readTextFileSync } from '@lockholm/base/files/text-file';
 import { listenOptions } from '@lockholm/base/net/dual-stack';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import { isFor } from '@lockholm/operator/tls/remote-endpoint';
 import { checkServerFiles } from '@lockholm/operator/tls/tls';
 import { BucketClient } from '@lockholm/platform/bucket/client';
@@ -26,9 +28,9 @@ import { useKeyHost } from '@lockholm/server/key-host/commands';
 import { isNewServer } from '@lockholm/server/supervisor/preflight';
 import { backupBucket } from '@lockholm/settings/backup';
 import { loadSettings, namedFiles, type Settings } from '@lockholm/settings/settings';
+import type { SettingSources } from '@lockholm/settings/sources';
 import { settingRows } from '@lockholm/settings/table';
 import { volumeAddress } from '@lockholm/settings/volumes';
-import { parse } from 'yaml';
 import { findDataBeside } from '../installation/data-disk.ts';
 import { LAUNCHER, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
@@ -51,8 +53,10 @@ import {
 const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
 
 /** Loads the settings that an earlier run wrote. Throws Failure. */
-export const writtenSettings = ({ settings: config }: Pick<Layout, 'settings'>): Settings =>
-  asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/' }));
+export const writtenSettings = (
+  { settings: config }: Pick<Layout, 'settings'>,
+  source: Pick<SettingSources, 'configText'> = {},
+): Settings => asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/', ...source }));
 
 /** Throws Failure unless the files of an earlier run match the current answers. */
 export function requireSameAnswers({ layout, settings, rules }: MachinePlan): void {
@@ -65,7 +69,7 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
   const changed = settingRows.flatMap(({ name, writtenAs }) =>
     isDeepStrictEqual(before[name], now[name]) ? [] : writtenAs,
   );
-  const written = existsSync(layout.rules) ? parse(readFileSync(layout.rules, 'utf8')) : undefined;
+  const written = existsSync(layout.rules) ? parseYaml(readTextFileSync(layout.rules)) : undefined;
   if ((written || existsSync(layout.unit)) && !isDeepStrictEqual(written, rules)) changed.push('custodians');
   if (changed.length > 0)
     throw refusal(
@@ -255,7 +259,7 @@ export async function requireFreePorts({ settings }: Site): Promise<void> {
 function checkCertificate({ settings, url }: Plan): void {
   checkServerFiles(settings);
   if (settings.tlsCert === null) return;
-  const certificate = new X509Certificate(readFileSync(settings.tlsCert));
+  const certificate = new X509Certificate(readPemFile(settings.tlsCert));
   if (!isFor(certificate, url))
     throw refusal(
       `${settings.tlsCert} is for ${certificate.subjectAltName ?? certificate.subject}, but --public-url has ${url.hostname}.`,

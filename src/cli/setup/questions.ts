@@ -7,9 +7,11 @@ import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseSshKey } from '@lockholm/base/crypto/ssh-signature';
+import { readTextFileSync } from '@lockholm/base/files/text-file';
 import { OPERATOR_ACCOUNT, parseAccountId } from '@lockholm/base/ids';
 import { processUser } from '@lockholm/base/processes/process-user';
 import { joinList, listOf } from '@lockholm/base/text/comma-list';
+import { parseYamlDocument } from '@lockholm/base/text/yaml';
 import {
   COMPANY_COUNTRIES,
   hostingQuestion,
@@ -22,7 +24,6 @@ import { isIdentifying } from '@lockholm/policy/sso-trust';
 import { integer, networks, oneOf, path } from '@lockholm/settings/parsers';
 import { NotAllowed } from '@lockholm/settings/problems';
 import { machinesRow, type WrittenRow, writtenRows } from '@lockholm/settings/table';
-import { parseDocument } from 'yaml';
 import { defaultSelfHosted, jurisdictionsIn, tryDeclaring } from '../declarations/answers.ts';
 import { OURSELVES } from '../declarations/names.ts';
 import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
@@ -64,7 +65,7 @@ export const peopleIn = (text: string | undefined, folder = '/') =>
     const name = at < 0 ? basename(file, '.pub') : item.slice(0, at);
     if (!/^[a-z][a-z0-9._@-]{0,63}$/.test(name))
       throw new NotAllowed(`give a name in lower case, as in ana=${file}`);
-    const key = parseSshKey(readFileSync(file, 'utf8').trim());
+    const key = parseSshKey(readTextFileSync(file).trim());
     if (key === undefined)
       throw new NotAllowed(`${file} is not a public key from ssh-keygen -t ed25519 or -t ed25519-sk`);
     return { name, file, sshKey: key.text };
@@ -133,7 +134,7 @@ const places = ({ folder }: Answers) => defaultInstallPaths(layoutFor(folder));
 /** Whether the answers describe a high-availability cluster, that is, name a PostgreSQL database. */
 const hasNodes = ({ store }: Answers) => store !== undefined;
 const hasKeyHost = ({ machines = '' }: Answers): boolean =>
-  [parseDocument(machines).toJS()].flat().some((entry) => entry?.kind === 'key-host');
+  [parseYamlDocument(machines).toJS()].flat().some((entry) => entry?.kind === 'key-host');
 const hasSeal = (answers: Answers) => !hasKeyHost(answers);
 const hasCustodians = ({ custodians }: Answers) => custodians !== undefined;
 const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';

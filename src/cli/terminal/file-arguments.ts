@@ -1,6 +1,7 @@
 /** Reads and writes the files of `lockholm hsm` commands. Only the owner can open new files. */
 import { open, readFile, unlink, writeFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { decodeText, requirePem } from '@lockholm/base/files/text-file';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { STDIN } from './secret-input.ts';
 
@@ -14,6 +15,10 @@ export async function readInput(path: string): Promise<Buffer> {
     throw new Failure(`${path} cannot be read (${reason(error)}).`, EXIT_USAGE, error);
   }
 }
+
+/** Like `readInput`, for certificates in PEM. */
+export const readPemInput = async (path: string): Promise<string> =>
+  requirePem(decodeText(await readInput(path), path, { isLenient: true }), path);
 
 export type WriteOnce = (content: Uint8Array | string) => Promise<void>;
 

@@ -5,7 +5,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
+import { readCredentialFile, TextFileError } from '@lockholm/base/files/text-file';
+import { HSM_DEVICE_PIN, HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { printNotice } from './output.ts';
@@ -66,10 +67,13 @@ export async function readSecretWithSource(secret: Secret): Promise<{ value: str
  * is missing.
  */
 async function fromFile(file: string, { name, option, variable }: Secret): Promise<string | undefined> {
+  // A token may have been given its PIN from the same file, so even a byte order mark is a part of the PIN.
+  const read = variable === HSM_DEVICE_PIN ? (path: string) => readFile(path, 'utf8') : readCredentialFile;
   const text =
     file === STDIN
       ? ((await nextLine()) ?? '')
-      : await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      : await read(file).catch((error: NodeJS.ErrnoException) => {
+          if (error instanceof TextFileError) throw error;
           throw new Failure(
             `The ${name} cannot be read from ${option} ${file} (${error.code}).`,
             EXIT_USAGE,

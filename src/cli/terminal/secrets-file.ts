@@ -3,7 +3,8 @@
  * cluster: the administrator's password, the code that unlocks the HSMs, the key that decrypts their backups,
  * and the CA certificate. See docs/internals/formats/key-store-secrets.md.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { readTextFileSync } from '@lockholm/base/files/text-file';
 
 const SECRETS_HEADER = 'lockholm key store secrets v1';
 
@@ -62,4 +63,6 @@ export function parseSecrets(text: string): StoreSecrets | undefined {
 
 /** Reads a secrets file. Returns undefined if `path` is missing, or is another kind of file. */
 export const readSecretsFile = (path: string): StoreSecrets | undefined =>
-  statSync(path, { throwIfNoEntry: false })?.isFile() ? parseSecrets(readFileSync(path, 'utf8')) : undefined;
+  statSync(path, { throwIfNoEntry: false })?.isFile()
+    ? parseSecrets(readTextFileSync(path, { isLenient: true }))
+    : undefined;

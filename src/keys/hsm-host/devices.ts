@@ -3,12 +3,12 @@
  * clusters may keep their keys (docs/kms/hardware-hsms.md).
  */
 import { hash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { DEVICE_NAME } from '@lockholm/base/aws/device-tag';
+import { readTextFileSync } from '@lockholm/base/files/text-file';
 import { parseAccountId } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
-import { parse } from 'yaml';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import type { TokenSettings } from '../pkcs11/token.ts';
 
 export interface Device extends TokenSettings {
@@ -26,7 +26,7 @@ const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
 /** Reads and checks the file. It loads no module. Throws an Error that says what is wrong. */
 export function readDevices(path: string): readonly Device[] {
   // Every value is read as a string, so that an account id keeps its leading zeros.
-  const all: unknown = parse(readFileSync(path, 'utf8'), { schema: 'failsafe', prettyErrors: false });
+  const all = parseYaml(readTextFileSync(path), { schema: 'failsafe', prettyErrors: false });
   if (!isMap(all)) throw new Error('the file must map the name of each device to its settings');
   const devices = Object.entries(all).map(([name, settings]) => parseDevice(name, settings));
   for (const [first, ...others] of Map.groupBy(devices, tokenOf).values()) {

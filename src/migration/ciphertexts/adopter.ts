@@ -5,7 +5,8 @@
 import { constants, type Dirent } from 'node:fs';
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { readTextLines } from '@lockholm/base/files/text-file';
 import { isObject } from '@lockholm/base/text/json';
 import { Problems } from '../copier/problems.ts';
 import { type AdoptJob, adoptBlob } from './adopt.ts';
@@ -61,9 +62,9 @@ export class Adopter {
   }
 
   /** Adopts the blob of each line: `{"CiphertextBlob": base64, "EncryptionContext"?: {}, "KeyId"?: ""}`. */
-  async readLines(input: NodeJS.ReadableStream): Promise<void> {
+  async readLines(input: Readable): Promise<void> {
     let isEmpty = true;
-    await inBatches(createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }), async (line, index) => {
+    await inBatches(readTextLines(input, 'standard input'), async (line, index) => {
       if (line.trim() === '') return;
       isEmpty = false;
       const subject = `line ${index + 1} of the standard input`;

@@ -8,7 +8,7 @@
  */
 
 import { isObject } from '@lockholm/base/text/json';
-import { parse as parseYaml } from 'yaml';
+import { parseYaml } from '@lockholm/base/text/yaml';
 import { asContext, type Findings, type FoundBlob, NOTHING, readJson } from './blob.ts';
 
 const MAX_YAML_BLOCK = 256 * 1024;

@@ -4,8 +4,9 @@
  * problem names its line.
  */
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { readTextFileSync, TextFileError } from '@lockholm/base/files/text-file';
 import { schemaProblems } from '@lockholm/base/text/schema';
 import {
   type Document,
@@ -21,6 +22,9 @@ import { InitError } from './error.ts';
 import { type InitDocument, initSchema, itemsOf, sections } from './schema.ts';
 
 const FILE_NAME = /\.(?:ya?ml|json)$/;
+
+/** The size limit of an init file. It is high, because the file can have the content of objects. */
+const MAX_BYTES = 64 * 1024 ** 2;
 
 export type InitPath = readonly (string | number)[];
 
@@ -68,9 +72,9 @@ function filesOf(path: string): readonly string[] {
 
 function readText(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
+    return readTextFileSync(file, { maxBytes: MAX_BYTES });
   } catch (error) {
-    throw unreadable(file, error);
+    throw error instanceof TextFileError ? new InitError([error.message]) : unreadable(file, error);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Loads the access key for an external S3 bucket, from a credentials file or from the environment. */
-import { readFile } from 'node:fs/promises';
 import { messageOf } from '@lockholm/base/errors';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import { type AwsCredentials, credentialsIn, parseSection } from './aws-files.ts';
 import { BucketError } from './errors.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES, isStoreRegion } from './settings.ts';
@@ -14,7 +14,7 @@ export interface BucketProfile {
 /** Loads the credentials. Rejects with BucketError `refused` if they are missing or cannot be read. */
 export async function loadProfile(settings: BucketSettings): Promise<BucketProfile> {
   const read = (file: string) =>
-    readFile(file, 'utf8').catch((error) => {
+    readCredentialFile(file).catch((error) => {
       throw new BucketError('refused', `A file for ${settings.url} cannot be read: ${messageOf(error)}`);
     });
   const section =

@@ -4,11 +4,11 @@
  * verified. The *domain state* is the encrypted list of domain keys, and the *journal* stores the audit log.
  */
 
-import { readFile } from 'node:fs/promises';
 import { checkRowsAtStart } from '@lockholm/audit-tree/check-rows';
 import { findDecision } from '@lockholm/audit-tree/history/history';
 import { isInPlace, readPendingRestore, verifyRestored } from '@lockholm/backup/api-process';
 import { backupTable } from '@lockholm/backup/state';
+import { readPemFile } from '@lockholm/base/files/text-file';
 import type { Log } from '@lockholm/base/log';
 import { declarationTable } from '@lockholm/custody-report/sources/server';
 import { openCustodians } from '@lockholm/operator/custodians/start';
@@ -78,8 +78,7 @@ export async function unseal(
   const restore = isPostponed ? undefined : pending;
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(freshRows, [declarationTable, backupTable], restore !== undefined);
-  const ownRoots =
-    settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
+  const ownRoots = settings.attestationRoots === null ? undefined : readPemFile(settings.attestationRoots);
   const sharedSettings = await database.shareSettings(rows, ownRoots);
   const custodians = await openCustodians(opening, rows, domain, events, sharedSettings.attestationRoots);
   const pendingCalls = client.pendingCalls.bind(client);

@@ -2,9 +2,8 @@
  * Declares the settings that make a server a node of a high-availability cluster
  * (docs/deployment/high-availability.md). The "store" is the PostgreSQL database that the nodes share.
  */
-import { resolve } from 'node:path';
 import { parsePostgresUrl } from '@lockholm/platform/database/postgres/address';
-import { integer, type Parser, type PathParser, size } from '../parsers.ts';
+import { integer, type Parser, type PathParser, path, size } from '../parsers.ts';
 import { NotAllowed } from '../problems.ts';
 import { file, setting, withPaths } from '../row.ts';
 
@@ -18,8 +17,8 @@ const optionalDatabase: PathParser<string | null> = (raw, folder) => {
   }
   const url = new URL(String(raw));
   for (const name of ['sslrootcert', 'sslcert', 'sslkey']) {
-    const path = url.searchParams.get(name);
-    if (path !== null && path !== 'system') url.searchParams.set(name, resolve(folder, path));
+    const file = url.searchParams.get(name);
+    if (file !== null && file !== 'system') url.searchParams.set(name, path(file, folder));
   }
   return url.href;
 };

@@ -216,7 +216,7 @@ for (const [hosts, message] of [
     '[{address: "a:1", key: k, zones: [us-east-1]}]',
     /zones of a machine must be a list of availability zones/,
   ],
-  ['[{address: "a:1", key: k, account: 012345678901}]', /12 digits of an account, in quotes/],
+  ['[{address: "a:1", key: k, account: 112345678901}]', /12 digits of an account, in quotes/],
   ['[{address: "a:1", key: k}, {address: "b:1", key: k}]', /two hosts for all other zones/],
   ['[{address: "a:1", key: k}, {address: "a:1", key: k, zones: [us-east-1a]}]', /two hosts at a:1/],
 ] as const)

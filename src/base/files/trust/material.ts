@@ -6,11 +6,11 @@
  * version is invalid, the previous one stays in use, and `rejection` gives the reason.
  */
 import { createPublicKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createSecureContext, getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../errors.ts';
 import { repeat } from '../../scheduling/repeat.ts';
+import { readPemFile } from '../text-file.ts';
 import { certificatesIn, type Purpose, type TlsCertificate, Validity } from './validity.ts';
 
 /** A configured certificate or key is unreadable or malformed, or the two do not match. */
@@ -112,7 +112,7 @@ export const authorities = (name: string, read: () => string): TrustSource<strin
 });
 
 export const authoritiesFile = (setting: string, path: string): TrustSource<string> =>
-  authorities(`${setting} ${path}`, () => readFileSync(path, 'utf8'));
+  authorities(`${setting} ${path}`, () => readPemFile(path));
 
 /**
  * Keeps the default CAs of this thread current, because Node reads NODE_EXTRA_CA_CERTS only at its start.
@@ -137,7 +137,7 @@ export const certificateFiles = (
   purpose: Purpose,
 ): TrustSource<TlsCertificate> => ({
   name,
-  read: () => ({ cert: readFileSync(certPath, 'utf8'), key: readFileSync(keyPath, 'utf8') }),
+  read: () => ({ cert: readPemFile(certPath), key: readPemFile(keyPath) }),
   check(certificate) {
     const { cert, key } = certificate;
     // Throws if one of them is not PEM, or the key belongs to another certificate.

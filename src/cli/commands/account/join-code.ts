@@ -28,7 +28,7 @@ export function registerJoinCode(account: Command): void {
     )
     .option('--ca <file>', 'the CA certificate that the owner will pass to login --ca', parsePath);
   addServerOptions(command).action(async (AccountId, { data, url, ca, json }) => {
-    const found = await fetchJoinCode(data, AccountId, url, ca && (await readCaBundle(ca)));
+    const found = await fetchJoinCode(data, AccountId, url, ca && readCaBundle(ca));
     if (json) printJson(found);
     else print(found.Code);
   });

@@ -13,7 +13,8 @@ import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { decryptWithIdentities } from '@lockholm/base/crypto/age';
 import { messageOf } from '@lockholm/base/errors';
 import { isWithin } from '@lockholm/base/files/disks';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import { printable, shellCommand as sh, unpadded } from '@lockholm/base/text/printable';
 import { MOVE_CREDENTIALS } from '@lockholm/custody-rules/seal-steps';
 import type { ProfileKey } from '@lockholm/operator/accounts/aws-files';
@@ -214,8 +215,9 @@ async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey
 /** Gets a new root access key through the API. Its secret arrives encrypted to the owner's age key. */
 async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<ProfileKey> {
   const { identity = personalKeyPath() } = options;
+  const ageKeys = (await readCredentialFile(identity).catch(ignoreMissing)) ?? '';
   const { AccessKeyId, EncryptedSecret } = await api.call(model, 'CreateRecoveryKey', {});
-  const secret = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', EncryptedSecret);
+  const secret = await decryptWithIdentities(ageKeys, EncryptedSecret);
   if (secret === undefined)
     throw new Failure(
       `${identity} has no key for the account’s recipient. Name your age key with --identity.`,

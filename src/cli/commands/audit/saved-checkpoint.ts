@@ -4,7 +4,8 @@
  * docs/internals/formats/log-tree.md, "Saved checkpoints".
  */
 import { resolve } from 'node:path';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readTextFile } from '@lockholm/base/files/text-file';
 import { type Checkpoint, openCheckpoint } from '@lockholm/base/tlog/checkpoint';
 import { TlogError } from '@lockholm/base/tlog/error';
 import { parseVerifierKey, type VerifierKey } from '@lockholm/base/tlog/note';
@@ -26,7 +27,7 @@ export interface SavedCheckpoint extends Checkpoint {
  * damaged.
  */
 export async function loadSaved(path: string): Promise<SavedCheckpoint | undefined> {
-  const text = await readFileIfExists(path);
+  const text = await readTextFile(path).catch(ignoreMissing);
   if (text === undefined) return undefined;
   try {
     const end = text.indexOf('\n');

@@ -17,7 +17,7 @@ import type { StoreHostSettings } from '@lockholm/operator/unlisted-hosts';
 import { BucketClient } from '@lockholm/platform/bucket/client';
 import { type BucketSettings, isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
-import { readText } from '../../client/approval-files.ts';
+import { readKeyText } from '../../client/approval-files.ts';
 import { decryptShares, type FindShares } from '../../client/seal-shares.ts';
 import { type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -133,7 +133,7 @@ export const givenShares =
   async (state) => {
     const shares: string[] = [];
     for (const file of (command.opts() as OptionsOf<typeof addShareOption>).share ?? []) {
-      const text = await readText(file);
+      const text = await readKeyText(file);
       shares.push(...(text.startsWith('lockholm-share-') ? [text] : await decryptShares(file, text, state)));
     }
     return shares;

@@ -3,8 +3,8 @@
  * approve sensitive operator actions by signing requests with their SSH keys.
  */
 
+import { parseYamlDocument } from '@lockholm/base/text/yaml';
 import type { Command } from 'commander';
-import { parseDocument } from 'yaml';
 import { readText } from '../../client/approval-files.ts';
 import { fetchCustodians, requireRequest, withRequestOptions } from '../../client/approval-request.ts';
 import { addServerOptions } from '../../program/program.ts';
@@ -40,7 +40,7 @@ export function registerCustodians(program: Command): void {
 
 /** Reads the YAML file, and returns its content as JSON. The server validates the rules. */
 async function readRules(path: string): Promise<string> {
-  const document = parseDocument(await readText(path));
+  const document = parseYamlDocument(await readText(path));
   const [error] = document.errors;
   if (error !== undefined) throw new Failure(`${path} is not YAML: ${error.message.split(':\n')[0]}`);
   return JSON.stringify(document.toJS());

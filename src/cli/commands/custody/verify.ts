@@ -3,8 +3,8 @@
  * the report's checkpoint, which is the signed state of the audit log when the report was made.
  */
 
-import { readFile } from 'node:fs/promises';
 import { requireCosignatures } from '@lockholm/audit-verifier/log/witnesses';
+import { LARGE_FILE, readTextFile } from '@lockholm/base/files/text-file';
 import { countedEntries } from '@lockholm/base/text/counted';
 import { parseVerifierKey } from '@lockholm/base/tlog/note';
 import { checkpointAge, withDistinctAliases } from '@lockholm/custody-report/present/terminal';
@@ -42,7 +42,7 @@ export function registerVerify(custody: Command): void {
 
 async function verify(file: string, options: Options): Promise<void> {
   const trust = parseTrust(options);
-  const signed = parseSignedReport(await readFile(file, 'utf8'));
+  const signed = parseSignedReport(await readTextFile(file, LARGE_FILE));
   const key = trust.key ?? parseVerifierKey('log', signed.key);
   const { scope, pages } = verifySignedReport(signed.pages, key);
   const cosigned = pages.map(({ checkpoint }) => requireCosignatures(checkpoint.note, trust.witnesses));

@@ -2,9 +2,9 @@
  * Creates, connects and disconnects external key stores, whose keys are behind an XKS proxy. See
  * docs/kms/external-key-stores.md.
  */
-import { readFile } from 'node:fs/promises';
 import * as kms from '@lockholm/base/aws/shapes/kms';
 import { messageOf } from '@lockholm/base/errors';
+import { readTextFile } from '@lockholm/base/files/text-file';
 import { assertDefined } from '@lockholm/base/ids';
 import { InvalidArgumentError, Option } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
@@ -78,7 +78,7 @@ function explainUnreachable(error: unknown): never {
 }
 
 async function readProxyFile(file: string) {
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readTextFile(file).catch((error: unknown) => {
     throw new Failure(`${file} cannot be read: ${messageOf(error)}`, EXIT_USAGE);
   });
   try {

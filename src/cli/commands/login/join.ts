@@ -12,7 +12,9 @@
 import { writeFile } from 'node:fs/promises';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { createIdentity, decryptWithIdentities, identitiesIn, recipientOf } from '@lockholm/base/crypto/age';
-import { readFileIfExists, syncFolder } from '@lockholm/base/files/durable-file';
+import { syncFolder } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile, readPemFile } from '@lockholm/base/files/text-file';
 import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
 import { schemaProblems } from '@lockholm/base/text/schema';
 import { openCheckpoint } from '@lockholm/base/tlog/checkpoint';
@@ -37,14 +39,14 @@ import type { JoinOptions } from './join-options.ts';
  * a pending request for an account may name it.
  */
 export async function showRecipient(): Promise<void> {
-  let identity = await readFileIfExists(personalKeyPath());
+  let identity = await readCredentialFile(personalKeyPath()).catch(ignoreMissing);
   if (identity === undefined) {
     identity = `${await createIdentity()}\n`;
     await createPrivateFolder(statePath());
     await writeFile(personalKeyPath(), identity, { flag: 'wx', mode: 0o600, flush: true });
     await syncFolder(statePath());
   }
-  print(await recipientOf(identity.trim()));
+  print(await recipientOf(identitiesIn(identity)[0] ?? identity.trim()));
   printNotice(
     'Give this recipient to the operator. For an account, confirm it with each custodian who approves.\n' +
       'Ask one of them for your join code. Do not take it from the person who requests or sends your file.\n' +
@@ -61,7 +63,7 @@ const NEEDS_CODE = [
 /** Checks the join file at `path`, or on standard input for `-`, and saves its profiles. */
 export async function join(path: string, options: JoinOptions): Promise<void> {
   const { identity = personalKeyPath(), code, trustSender } = options;
-  const ageKeys = (await readFileIfExists(identity)) ?? '';
+  const ageKeys = (await readCredentialFile(identity).catch(ignoreMissing)) ?? '';
   const file = await withOverrides(parseJoinFile(await readJoinFile(path, ageKeys, identity)), options);
   const isUnconfirmed = code === undefined && !trustSender;
   if (code !== undefined) await checkCode(file, code, ageKeys, identity);
@@ -99,7 +101,7 @@ export async function join(path: string, options: JoinOptions): Promise<void> {
 }
 
 async function readJoinFile(path: string, ageKeys: string, identity: string): Promise<string> {
-  const text = await readText(path, 'a join file');
+  const text = await readText(path);
   if (!text.trimStart().startsWith('-----BEGIN AGE')) return text;
   const opened = await decryptWithIdentities(ageKeys, text);
   if (opened !== undefined) return opened;
@@ -125,7 +127,7 @@ async function withOverrides(
   file: JoinFile,
   { url: endpoint = file.endpoint, ca: path }: JoinOptions,
 ): Promise<JoinFile> {
-  const given = path === undefined ? file.ca : await readText(path, 'a CA');
+  const given = path === undefined ? file.ca : path === '-' ? await readText(path) : readPemFile(path);
   if (given === undefined) return { ...file, endpoint };
   const ca = onlyCertificates(given);
   if (ca === undefined) throw new Failure('The CA is not a certificate in PEM.');

@@ -8,7 +8,8 @@ import { realpath, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { awsFiles } from '@lockholm/aws-profiles/files';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { readCredentialFile, readTextFile } from '@lockholm/base/files/text-file';
 import { configSection, isProfileName, s3ControlSection } from '@lockholm/operator/accounts/aws-files';
 import { caFileOf, namesProfile, trustSettings } from '../../client/join-profiles.ts';
 import { sectionsOf } from '../../client/profile-file.ts';
@@ -57,12 +58,15 @@ async function rewriteConfig({ server, account, roles, prefix }: Offer): Promise
   const [named, credentials] = awsFiles(process.env);
   // Follow symbolic links, because the file may be linked from a dotfiles repository.
   const config = await realpath(named).catch(() => resolve(named));
-  const sections = sectionsOf(withCurrentProgram((await readFileIfExists(config)) ?? '', server.origin));
+  const original = (await readTextFile(config).catch(ignoreMissing)) ?? '';
+  const sections = sectionsOf(withCurrentProgram(original, server.origin));
   const offered = new Map(roles.map((role) => [profileName(prefix, role), `${account}/${role}`]));
   const before = ownProfiles(sections, server.origin);
   const others = sections.filter((section) => !isOfAny(section, [...before.keys()])).join('');
   requireFree(config, others, [...offered.keys()]);
-  requireFree(credentials, (await readFileIfExists(credentials)) ?? '', [...offered.keys()]);
+  requireFree(credentials, (await readCredentialFile(credentials).catch(ignoreMissing)) ?? '', [
+    ...offered.keys(),
+  ]);
   const remains = (role: string) => !role.startsWith(`${account}/`) || [...offered.values()].includes(role);
   const after = new Map([...[...before].filter(([, role]) => remains(role)), ...offered]);
   const wanted = new Map(

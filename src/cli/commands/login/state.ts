@@ -3,10 +3,11 @@
  * docs/internals/formats/sign-in.md#the-file-of-a-login.
  */
 import { hash } from 'node:crypto';
-import { glob, readFile } from 'node:fs/promises';
+import { glob } from 'node:fs/promises';
 import type { Session } from '@lockholm/aws-profiles/session';
 import { developmentDataMessage } from '@lockholm/base/development-data';
 import { lockFile } from '@lockholm/base/files/exclusive-file';
+import { readPemFile } from '@lockholm/base/files/text-file';
 import { retry } from '@lockholm/base/scheduling/retry';
 import type { StsServer } from '../../client/sts-client.ts';
 import { createPrivateFolder, readState, statePath, writeState } from '../../installation/user-state.ts';
@@ -143,7 +144,7 @@ export function loginCommand({ server, choices }: Login): string {
  */
 export async function trustedCa(pinned: string | undefined): Promise<string | undefined> {
   const bundle = process.env.AWS_CA_BUNDLE;
-  return pinned ?? (bundle ? readFile(bundle, 'utf8') : undefined);
+  return pinned ?? (bundle ? readPemFile(bundle) : undefined);
 }
 
 export const stsServerOf = async ({ origin, region, ca }: Server): Promise<StsServer> => ({

@@ -2,11 +2,10 @@
  * Runs an HSM host: a separate machine that runs HSMs for a server. With a profile, the host also registers
  * itself in that tenant's account. See docs/deployment/hosts.md.
  */
-import { readFileSync } from 'node:fs';
 import type { BackupTarget } from '@lockholm/keys/hsm-host/backup-target';
 import type { HostFolder, ServedHsms } from '@lockholm/server/supervisor/served-hsms';
 import type { Settings } from '@lockholm/settings/settings';
-import { parseDocument } from 'yaml';
+import { peekSettings } from '@lockholm/settings/sources';
 import type { AddOptions } from '../../enrollment/tenant-host.ts';
 import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
 import type { Flags } from '../../program/program.ts';
@@ -32,9 +31,7 @@ export async function runHsmHost(
   { profile, zones, address }: Settings['servers'],
 ): Promise<void> {
   const { config, listen = process.env.LOCKHOLM_LISTEN } = flags;
-  const hasListen =
-    listen !== undefined ||
-    (config !== undefined && parseDocument(readFileSync(config, 'utf8')).has('listen'));
+  const hasListen = listen !== undefined || (config !== undefined && 'listen' in peekSettings(config));
   const folder = await inspect(flags);
   const { data } = folder;
   const options: AddOptions = profile

@@ -4,9 +4,9 @@
  */
 
 import { createReadStream } from 'node:fs';
-import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { messageOf } from '@lockholm/base/errors';
+import { readTextLines, TextFileError } from '@lockholm/base/files/text-file';
 import { findDuplicateKey } from '@lockholm/base/text/duplicate-key';
 import { printable } from '@lockholm/base/text/printable';
 import { SchemaError } from '@lockholm/base/text/schema';
@@ -49,12 +49,11 @@ interface Source {
 const open = (name: string): Source =>
   name === '-' ? { name: 'standard input', stream: process.stdin } : { name, stream: createReadStream(name) };
 
-/** Yields the lines of a source, without the byte order mark that Windows editors add. */
 async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
   try {
-    for await (const line of createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }))
-      yield line.replace(/^\ufeff/, '');
+    yield* readTextLines(stream, name);
   } catch (error) {
+    if (error instanceof TextFileError) throw error;
     throw new Failure(`Cannot read ${name}: ${messageOf(error)}`, EXIT_USAGE);
   }
 }

@@ -9,7 +9,7 @@ import { findUntrustedPart } from '@lockholm/base/files/trusted-path';
 import { missingShares, type SealState, SHARES_TO_KEY_HOST, waitingFor } from '@lockholm/keys/seal/state';
 import { findOperatorSocket } from '@lockholm/operator/socket';
 import type { Command } from 'commander';
-import { readText } from '../../client/approval-files.ts';
+import { readKeyText, readText } from '../../client/approval-files.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';
 import { decryptShares, WITH_AGE } from '../../client/seal-shares.ts';
@@ -69,7 +69,7 @@ async function findShares(identity: string | undefined, state: SealState): Promi
   const share = identity !== undefined || process.stdin.isTTY ? '' : (await readText('-')).trim();
   if (share !== '' && !share.startsWith('-----BEGIN AGE')) return [share];
   const path = identity ?? personalKeyPath();
-  if (identity !== undefined || existsSync(path)) return decryptShares(path, await readText(path), state);
+  if (identity !== undefined || existsSync(path)) return decryptShares(path, await readKeyText(path), state);
   throw new Failure(`Name your key with --identity, or run: ${WITH_AGE}`, EXIT_USAGE);
 }
 

@@ -6,7 +6,7 @@
  * The operator can suppress a `problem` with `--accept`, but cannot suppress a `fault` (../check.ts).
  */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { dateProblem } from '@lockholm/audit-verifier/approvals/actions';
@@ -14,6 +14,7 @@ import { parseSignedFile } from '@lockholm/audit-verifier/approvals/signed-file'
 import { providerName } from '@lockholm/base/aws/issuers';
 import { shareDisk } from '@lockholm/base/files/disks';
 import { listIfExists } from '@lockholm/base/files/missing-files';
+import { readPemFile, readTextFileSync } from '@lockholm/base/files/text-file';
 import { Validity } from '@lockholm/base/files/trust/validity';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { programFolder } from '@lockholm/base/program-file';
@@ -75,7 +76,7 @@ function checkExpiry({ settings: { tlsCert, data }, command, set }: DoctorContex
   const path = tlsCert ?? authorityPath(data);
   if (tlsCert === null && !existsSync(path))
     return skipped(`The CA certificate ${path} does not exist. The next start writes it.`);
-  const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
+  const validity = new Validity(readPemFile(path), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
   const fix = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
   return passUnless(reason !== undefined && fault(`Renew ${path}: ${reason}.`, fix));
@@ -330,8 +331,7 @@ const custodians: Check = async (doctorContext) => {
       command('custodians', 'set', 'RULES', ...REQUEST),
     );
   const { rules, request } = prepared;
-  return existsSync(request) &&
-    !dateProblem(parseSignedFile(readFileSync(request, 'utf8')).statement, Date.now())
+  return existsSync(request) && !dateProblem(parseSignedFile(readTextFileSync(request)).statement, Date.now())
     ? problem(
         'The rules are not in force. Once every custodian has signed:',
         command('custodians', 'run', request),

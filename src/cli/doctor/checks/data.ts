@@ -9,6 +9,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DAY_MS } from '@lockholm/base/clock';
 import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
+import { readCredentialFile } from '@lockholm/base/files/text-file';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { holdersIn } from '@lockholm/custody-report/sources/records/off-site-backup';
 import { openingSlots, otherSeals, type SealState } from '@lockholm/keys/seal/state';
@@ -168,7 +169,7 @@ const ROOT_PROFILES = [
 
 /** Evaluates the root access keys in the recovery folder's credentials file, which emergency access needs. */
 async function evaluateRootKeys({ settings, status, kind, command }: DoctorContext, path: string) {
-  const text = kind === undefined && existsSync(path) ? readFileSync(path, 'utf8') : '';
+  const text = kind === undefined && existsSync(path) ? await readCredentialFile(path) : '';
   const saved = ROOT_PROFILES.flatMap((each) => {
     const id = credentialsIn(parseSection(text, each.profile))?.accessKeyId;
     return id === undefined ? [] : { ...each, id };

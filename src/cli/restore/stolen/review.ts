@@ -3,11 +3,11 @@
  * configuration. If that folder was connected during the intrusion, the attacker could change every file in
  * it, and only the operator can tell whether that happened.
  */
-import { lstatSync, readFileSync } from 'node:fs';
+import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { unpadded } from '@lockholm/base/text/printable';
 import { type SlotState, slotDescription } from '@lockholm/keys/seal/state';
-import { parse } from 'yaml';
+import { peekSettings } from '@lockholm/settings/sources';
 import { hideProxyCredentials } from '../../setup/proxy.ts';
 import { namesIn } from '../../setup/service.ts';
 import { refusal } from '../../terminal/refusal.ts';
@@ -30,7 +30,7 @@ export function describeRecoveryFolder(draft: RestoreDraft): readonly string[] {
         `${join(recovery, name)} is a link or a special file, which the attacker may have put there.`,
       );
   }
-  const written: Record<string, unknown> = { ...parse(readFileSync(config, 'utf8')), ...changes };
+  const written: Record<string, unknown> = { ...peekSettings(config), ...changes };
   const linesOf = (isRun: boolean) =>
     Object.entries(written)
       .filter(([key]) => RUNS.has(key) === isRun)

@@ -14,6 +14,7 @@ import { Document } from 'yaml';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { defaultInstallPaths, type Layout } from '../../installation/layout.ts';
+import { readSettingsCopy } from '../../installation/settings-copy.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
 import { refusal } from '../../terminal/refusal.ts';
 import { readAnswers } from '../answers.ts';
@@ -56,9 +57,10 @@ export const keyFileOf = ({ kind, settings }: HostPlan): string =>
   kind.seal === 'with-copy' ? settings.keyHostKey : join(settings.data, `${kind.link.command}-key`);
 
 /** Returns the answers that would produce a host's configuration file. Throws Failure. */
-export function answersInFile(config: string, kind: MachineKind): Answers {
-  const { machines: _, ...others } = readAnswers({ answers: config });
-  const settings = writtenSettings({ settings: config });
+export function answersInFile(config: string, kind: MachineKind, isCopy: boolean): Answers {
+  const source = isCopy ? { configText: readSettingsCopy(config) } : {};
+  const { machines: _, ...others } = readAnswers({ answers: config }, source);
+  const settings = writtenSettings({ settings: config }, source);
   const { allow, profile, zones, address } = settings.servers;
   return {
     ...others,

@@ -112,7 +112,7 @@ function earlierAnswers(name: KindName, layout: Layout, copy: string | undefined
         (isOwn ? ' A second role on this machine needs another user.' : ''),
     );
   if (copy !== undefined) requireTrusted(config);
-  const answers = answersInFile(config, kind);
+  const answers = answersInFile(config, kind, !isOwn);
   if (isOwn || kind.owner !== 'tenant') return answers;
   // Drop the paths, because a tenant's new host may have another home folder. Drop the Availability Zones
   // too, so that the user must give them. They select the host to replace, and the recovery folder may

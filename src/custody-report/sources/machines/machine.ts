@@ -7,7 +7,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import {
@@ -20,6 +20,7 @@ import {
 } from '@lockholm/backup/state';
 import { replacedPath } from '@lockholm/base/files/data-files';
 import { listIfExists } from '@lockholm/base/files/missing-files';
+import { readTextFile } from '@lockholm/base/files/text-file';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { processUser } from '@lockholm/base/processes/process-user';
 import { quoteForShell } from '@lockholm/base/text/printable';
@@ -180,8 +181,8 @@ const canOpen = (path: string): Promise<boolean> =>
 
 /** Returns the access key ids of all profiles in a credentials file. */
 async function accessKeysIn(path: string): Promise<readonly string[]> {
-  const text = await readFile(path, 'utf8').catch(() => '');
-  return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
+  const text = await readTextFile(path, { isLenient: true }).catch(() => '');
+  return [...text.matchAll(/^[\t ]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
 }
 
 type Copy = BackupRecord & Pick<KnownBackup, 'holders'>;

@@ -5,6 +5,7 @@
 import { createReadStream } from 'node:fs';
 import { EVIDENCE_FORMAT, type Evidence } from '@lockholm/audit-verifier/tenant/evidence';
 import { developmentDataMessage } from '@lockholm/base/development-data';
+import { decodeText } from '@lockholm/base/files/text-file';
 import { isObject } from '@lockholm/base/text/json';
 import { TlogError } from '@lockholm/base/tlog/error';
 
@@ -33,11 +34,12 @@ export async function* readEvidence(path: string): Evidence {
       throw malformed('is not JSON');
     }
   };
-  for await (const chunk of createReadStream(path, 'utf8')) {
+  // Latin-1 maps each byte to one character, so the lines keep their bytes until they are complete.
+  for await (const chunk of createReadStream(path, 'latin1')) {
     const lines = `${rest}${chunk}`.split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) {
-      const record = parse(line);
+      const record = parse(decodeText(Buffer.from(line, 'latin1'), path, { firstLine: number + 1 }));
       if (number === 0) requireFormat(record, path);
       yield record;
       number += 1;

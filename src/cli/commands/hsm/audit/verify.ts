@@ -1,6 +1,7 @@
 /** `lockholm hsm audit verify`: checks the hash chain and the signatures of an HSM's saved audit log. */
 
 import { spkiOfPem } from '@lockholm/base/crypto/public-key';
+import { decodeText } from '@lockholm/base/files/text-file';
 import {
   type AuditEntry,
   type AuditProblem,
@@ -56,9 +57,8 @@ export function registerVerify(audit: Command): void {
 async function verify(options: Options, file = ''): Promise<Answer> {
   const { publicKey } = options;
   const key = spkiOf(await readInput(publicKey), publicKey);
-  const lines = (await readInput(file))
-    .toString('utf8')
-    .split('\n')
+  const lines = decodeText(await readInput(file), file)
+    .split(/\r?\n/)
     .filter((line) => line !== '');
   // A complete log records all of the HSM's signing keys, and the last must be the given key. A partial log
   // is verified with the given key from its first entry.

@@ -12,7 +12,7 @@ import { replaceSavedAnchor } from '../../../hsm-client/cluster-profile.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { readAnchor } from '../../../hsm-client/selection.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
-import { readInput, writeNewFile } from '../../../terminal/file-arguments.ts';
+import { readPemInput, writeNewFile } from '../../../terminal/file-arguments.ts';
 import type { OptionsOf } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 
@@ -82,7 +82,7 @@ async function certifierOf(
       'Pass --signed-cert FILE from your CA, or --create-ca FILE to make a new CA.',
       EXIT_USAGE,
     );
-  const certificate = (await readInput(signedCert)).toString();
+  const certificate = await readPemInput(signedCert);
   const trustAnchor = newTrustAnchor === undefined ? former : await readAnchor(newTrustAnchor);
   return async () => ({ certificate, trustAnchor });
 }

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { fingerprint } from '../../../hsm-client/fingerprint.ts';
 import { readAnchor, trustAnchorOption } from '../../../hsm-client/selection.ts';
-import { readInput } from '../../../terminal/file-arguments.ts';
+import { readInput, readPemInput } from '../../../terminal/file-arguments.ts';
 import { printFacts } from '../../../terminal/output.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { readVerifiedReceipt } from './read.ts';
@@ -27,7 +27,7 @@ export function registerVerify(receipt: Command): void {
     )
     .option('--json', 'print JSON');
   setAnswerAction(command, async ({ trustAnchor, clusterCertificate, clusterKey }, file = '') => {
-    const cluster = clusterCertificate && (await readInput(clusterCertificate)).toString();
+    const cluster = clusterCertificate && (await readPemInput(clusterCertificate));
     const statement = readVerifiedReceipt(
       await readInput(file),
       await readAnchor(trustAnchor),
