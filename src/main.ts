@@ -145,7 +145,10 @@ const commands = new Map<string, Register>([
     },
   ],
   ['init', async (program) => (await import('@lockholm/cli/commands/init')).registerInit(program)],
-  ['status', async (program) => (await import('@lockholm/cli/commands/status')).registerStatus(program)],
+  [
+    'status',
+    async (program) => (await import('@lockholm/cli/commands/status')).registerStatus(program, settingsFor),
+  ],
   [
     'doctor',
     async (program) =>

@@ -6,14 +6,26 @@
 import { DAY_MS } from '@lockholm/base/clock';
 import type { Problems } from '@lockholm/platform/service/problems';
 import { idsWhere, listed } from '@lockholm/platform/service/problems';
+import { clusterRowId } from './model/cluster.ts';
 import type { HsmInventory } from './operator/hsm-inventory.ts';
 import { hsmInventory } from './operator/hsm-inventory.ts';
+import { findOutages, hasCreatedHsm, type Outage } from './operator/outages.ts';
 import type { startCloudHsm } from './start.ts';
 
 const CERTIFICATE_NOTICE_MS = 90 * DAY_MS;
 
-export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>>, HsmInventory> = {
-  read: hsmInventory,
+type StartedCloudHsm = Awaited<ReturnType<typeof startCloudHsm>>;
+
+interface CloudHsmState extends HsmInventory {
+  readonly outages: readonly Outage[];
+}
+
+export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
+  read: async (started) => ({
+    ...(await hsmInventory(started)),
+    // A restored server runs no HSMs until it is promoted, which `NotPromoted` reports.
+    outages: started.isDrill() ? [] : await findOutages(started),
+  }),
   kinds: {
     HsmTampered: {
       level: 'degraded',
@@ -30,8 +42,33 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
       summary: 'No HSM of a cluster is running, so the cluster’s KMS keys cannot be used.',
       advice:
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
-        'This alert ignores clusters that are waiting for a tenant’s unlock code, or that run on a tenant’s machines.',
+        '`HsmsLocked` covers clusters that wait for their unlock code, and `KeyStoreUnavailable` those on a tenant’s machines.',
       detect: ({ reconciler }) => listed(reconciler.degraded),
+    },
+    HsmsLocked: {
+      // Health checks must not show it: a restart or a failover would only lock more HSMs.
+      level: 'critical',
+      minutes: 5,
+      summary: 'The HSMs of a connected key store or of a cluster are locked, so their keys cannot be used.',
+      advice:
+        'HSMs with manual unlock are locked after each restart. Their owner unlocks them with the command that `lockholm status` shows. ' +
+        'The locked HSMs of other tenants are listed there too, but raise no alert.',
+      detect: (_, state) => state?.outages.filter(({ isLocked }) => isLocked),
+    },
+    KeyStoreUnavailable: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'A connected key store or a cluster has no HSM that works, so its keys cannot be used.',
+      advice:
+        '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
+        'If the keys are not needed for now, their owner disconnects the key store.',
+      detect: ({ reconciler }, state) =>
+        state?.outages.flatMap(({ cluster, isLocked, account, detail }) => {
+          if (isLocked || (cluster && reconciler.degraded.includes(clusterRowId(cluster, cluster.id))))
+            return [];
+          // Another tenant's machine must not page the operator, and `HsmUnavailable` warns of its HSMs.
+          return cluster && hasCreatedHsm(cluster) ? { account, detail } : { detail };
+        }),
     },
     HsmKeysMissing: {
       level: 'critical',
@@ -42,6 +79,16 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
         'Inform the tenant, who restores the keys with the command that `lockholm status` shows, or schedules their deletion. ' +
         'Until then, the cluster’s backups are kept, and the store takes no new keys.',
       detect: (_, inventory) => listed(inventory?.lackingKeys),
+    },
+    HsmKeysLost: {
+      level: 'critical',
+      minutes: 5,
+      summary:
+        'The HSMs of a custom key store lack KMS keys that no backup has, so data under those keys cannot be read.',
+      advice:
+        '`lockholm status` names the keys. Inform the tenant, who may have a copy of a backup for `lockholm key-store restore`. ' +
+        'Otherwise the tenant gives the keys up, by scheduling their deletion.',
+      detect: (_, inventory) => listed(inventory?.lostKeys),
     },
     DeviceUnusable: {
       level: 'critical',

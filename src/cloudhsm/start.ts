@@ -29,6 +29,7 @@ import { type ClusterJobs, clusterTimers } from './model/timers.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { ClusterDirectory } from './operator/cluster-directory.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
+import type { Lack } from './operator/hsm-inventory.ts';
 
 export interface CloudHsmParts {
   readonly clock: Clock;
@@ -168,7 +169,8 @@ export async function startCloudHsm(platform: Platform) {
     machines,
     reconciler,
     clusterBackups,
-    lackingKeys: new Set<string>(),
+    lackingKeys: new Map<string, Lack>(),
+    isDrill: platform.backup.isDrill,
     clusterImages: new ClusterImages(
       cloudHsm,
       platform.live.current.data,

@@ -32,9 +32,15 @@ export const ec2Problems: Problems<Ec2, HostStatus> = {
       minutes: 5,
       summary: 'An attached volume could not be opened again after a restart.',
       advice:
-        'Look for `cannot be served` in the server log. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
-        'The tenant corrects that or detaches the volume; the server retries every minute.',
-      detect: ({ attachments }) => listed(attachments.unserved),
+        'Look for `cannot be served` in the server log. The server retries every minute. ' +
+        'If the volume’s KMS key is disabled, its key store is disconnected or its grant was revoked, `lockholm status` lists the volume, but no alert fires.',
+      // Either the owner has made the key unusable, or a problem of its key store reports the cause.
+      detect: ({ attachments }) =>
+        attachments.unserved.map(({ id, cause }) =>
+          cause === 'key'
+            ? { detail: `${id}, whose KMS key cannot be used`, isNotice: true }
+            : { detail: id },
+        ),
     },
   },
 };

@@ -5,14 +5,18 @@ import { idsWhere } from '@lockholm/platform/service/problems';
 import type { startKms } from './start.ts';
 
 type StartedKms = Awaited<ReturnType<typeof startKms>>;
-type KeyStoreStates = readonly { readonly id: string; readonly state: string }[];
+type KeyStoreStates = readonly {
+  readonly id: string;
+  readonly state: string;
+  readonly error: string | undefined;
+}[];
 
 export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
   read: async ({ keyStores }) =>
     [
       ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
       ...(await keyStores.allExternal()),
-    ].map(({ id, state }) => ({ id, state })),
+    ].map(({ id, state, error }) => ({ id, state, error })),
   kinds: {
     KeyStoreUnusable: {
       level: 'critical',
@@ -21,7 +25,9 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       advice:
         '`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and connects it again. See docs/kms/custom-key-stores.md ' +
         'or docs/kms/external-key-stores.md for the error codes.',
-      detect: (_, stores) => idsWhere(stores, ({ state }) => state === 'FAILED'),
+      // A store without an active HSM connects automatically once it has one, and CloudHSM reports the cause.
+      detect: (_, stores) =>
+        idsWhere(stores, ({ state, error }) => state === 'FAILED' && error !== 'INSUFFICIENT_CLOUDHSM_HSMS'),
     },
     ExternalKeyStoreFailing: {
       level: 'warning',

@@ -39,6 +39,8 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   /** Returns the settings that are not applied, because the custodians have not approved them. */
   readonly custodians: { heldBack(): readonly string[] };
   readonly backups: { differsFromLeader(): Promise<boolean> };
+  /** Resolves with the time of the last restore drill, if it tested the present backup and failed. */
+  readonly findFailedDrill: () => Promise<number | undefined>;
   /** The scrub is the background check that finds and repairs damage. */
   readonly scrub: { failingChecks(): Promise<readonly string[]> };
   readonly health: NodeHealth;
@@ -68,13 +70,14 @@ interface ServerState {
   readonly loneStandby: string | undefined;
   readonly hasOtherBackup: boolean;
   readonly failingChecks: readonly string[];
+  readonly failedDrill: number | undefined;
 }
 
 const HOW_TO_REPLACE =
   '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart.';
 
 export const serverProblems = {
-  async read({ rows, clock, health, backups, scrub, refreshDisks }) {
+  async read({ rows, clock, health, backups, scrub, refreshDisks, findFailedDrill }) {
     await refreshDisks();
     return {
       overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
@@ -82,6 +85,7 @@ export const serverProblems = {
       loneStandby: await health.loneStandby(),
       hasOtherBackup: await backups.differsFromLeader(),
       failingChecks: await scrub.failingChecks(),
+      failedDrill: await findFailedDrill(),
     };
   },
   kinds: {
@@ -198,6 +202,17 @@ export const serverProblems = {
       advice:
         '`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can write to the database.',
       detect: ({ health }) => health.leaderProblem(),
+    },
+    DrillFailed: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'The last restore drill failed, so a restore may fail or lose data.',
+      advice:
+        'Run `lockholm backup drill` again, and fix what it reports. The problem ends when a drill passes.',
+      detect: (_, state) =>
+        state?.failedDrill === undefined
+          ? undefined
+          : `the drill of ${new Date(state.failedDrill).toISOString()}`,
     },
     ReplicationAsynchronous: {
       level: 'warning',

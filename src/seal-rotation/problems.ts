@@ -32,6 +32,14 @@ export const sealProblems = {
       // (server/supervisor/sealed.ts).
       detect: () => undefined,
     },
+    SealFileUnusable: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'The seal file is missing or cannot be loaded, so no data could be read after the next start.',
+      advice:
+        'Do not restart the server. Mount the disk of the seal, or put back the copy from the recovery folder.',
+      detect: (_, state) => state?.FileProblem,
+    },
     SealSlotFailing: {
       level: 'critical',
       // The slots (the ways to unseal) are tested hourly, so the alert needs two failures in a row.

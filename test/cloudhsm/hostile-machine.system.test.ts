@@ -282,7 +282,7 @@ for (const [what, machine, state, isOperators] of [
     await waitFor('the pass', async () => observed.mock.callCount() > 0);
     assert.equal(reconciler.degraded.length > 0, isOperators);
     assert.equal(
-      (await hsmInventory({ ...parts, lackingKeys: new Set() })).hsms[0]?.isFaulty,
+      (await hsmInventory({ ...parts, lackingKeys: new Map() })).hsms[0]?.isFaulty,
       state !== 'locked',
     );
   });

@@ -3,7 +3,8 @@
  *
  * AWS's states do not answer that: a key stays Enabled, and its store stays CONNECTED, while their HSMs are
  * locked or erased. So a store inherits the fault of its cluster, and a key inherits that of its store
- * (lockholm-api/keys/usability.ts). The console applies these functions to stores and clusters.
+ * (lockholm-api/keys/usability.ts). The console applies these functions to stores and clusters, and so does
+ * the server, for `lockholm status` and the alerts (cloudhsm/operator/outages.ts).
  */
 import { quoteLinesForShell as quote } from '../text/printable.ts';
 import type { Cluster, Hsm, HsmStateCode } from './shapes/cloudhsmv2.ts';
@@ -35,6 +36,16 @@ export const unusable = (reason: string, advice: string, command?: string): Faul
 /** Returns a `lockholm` command for a Region, as in `commandIn(region, 'key-store connect', name)`. */
 export const commandIn = (region: string, command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region)} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
+
+/** Whether the owner has disconnected a key store. Its keys cannot be used, but that is not a problem. */
+export const isDisconnected = (state: Store['ConnectionState']): boolean =>
+  state === 'DISCONNECTED' || state === 'DISCONNECTING';
+
+/** The fault of a key store whose cluster KMS cannot find. */
+export const noClusterFault = unusable(
+  'no HSM cluster',
+  'The cluster was deleted, or this server is a restore drill.',
+);
 
 /** Whether an HSM with this code never serves again, unless someone puts back its files. */
 export const isDeadHsm = (code: HsmStateCode | undefined): boolean =>

@@ -6,7 +6,7 @@ import type { CloudHsm } from '../dependencies.ts';
 import { expiryOfCluster } from '../lifecycle/certificates.ts';
 import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
 import { hsmProblem } from '../lifecycle/hsm-problem.ts';
-import { hasRecoverableKeys } from '../lifecycle/missing-keys.ts';
+import { compareHsms, findKeySource } from '../lifecycle/missing-keys.ts';
 import { type ClusterRecord, membersOf } from '../model/cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
@@ -26,6 +26,8 @@ export interface HsmInventory {
   readonly notBackedUp: readonly string[];
   /** The clusters whose HSMs lack a KMS key that can be recovered. */
   readonly lackingKeys: readonly string[];
+  /** The clusters whose HSMs lack KMS keys that no backup and no related cluster has. */
+  readonly lostKeys: readonly string[];
   /**
    * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
    * epoch.
@@ -33,9 +35,12 @@ export interface HsmInventory {
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
 
+/** Whether any of the KMS keys that a cluster's HSMs lack can be recovered. */
+export type Lack = 'recoverable' | 'lost';
+
 interface InventoryParts extends CloudHsm {
-  /** The ids of the clusters that lacked a recoverable key when their last comparison ended. */
-  readonly lackingKeys: Set<string>;
+  /** The clusters that lacked a key when their last comparison ended, by id. */
+  readonly lackingKeys: Map<string, Lack>;
 }
 
 /** How long the inventory waits for comparisons. A slower one counts in the next inventory. */
@@ -45,12 +50,16 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
   const { clusters, host, images } = parts;
   const all = await Array.fromAsync(clusters.intact(), ({ value }) => value);
   const compared = all.map(async (cluster) => {
-    if (await isLackingKeys(cluster, parts)) parts.lackingKeys.add(cluster.id);
-    else parts.lackingKeys.delete(cluster.id);
+    const lack = await findLack(cluster, parts);
+    if (lack === undefined) parts.lackingKeys.delete(cluster.id);
+    else parts.lackingKeys.set(cluster.id, lack);
   });
   await Promise.race([Promise.all(compared), delay(COMPARISON_MS, undefined, { ref: false })]);
+  const having = (wanted: Lack) =>
+    [...parts.lackingKeys].flatMap(([id, lack]) => (lack === wanted ? id : []));
   return {
-    lackingKeys: [...parts.lackingKeys],
+    lackingKeys: having('recoverable'),
+    lostKeys: having('lost'),
     hsms: all.flatMap((cluster) =>
       membersOf(cluster).map((hsm) => ({
         id: hsm.id,
@@ -76,15 +85,18 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
   };
 }
 
-async function isLackingKeys(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
-  if (cluster.state !== 'ACTIVE') return false;
+async function findLack(cluster: ClusterRecord, parts: CloudHsm): Promise<Lack | undefined> {
+  if (cluster.state !== 'ACTIVE') return undefined;
+  const { missing } = await compareHsms(cluster, parts);
+  if (missing.length === 0) return undefined;
+  if ((await findKeySource(cluster, missing, parts)) === undefined) return 'lost';
   // As on AWS, an owner may disconnect a store and delete its HSMs until the keys are needed again.
   if (cluster.hsms.length === 0) {
     const stores = await parts.keyStores.all(cluster).catch(ignoreDamage);
     if (stores?.every(({ value }) => value.clusterId !== cluster.id || value.state === 'DISCONNECTED'))
-      return false;
+      return undefined;
   }
-  return hasRecoverableKeys(cluster, parts);
+  return 'recoverable';
 }
 
 function deviceState({ hsms }: ClusterRecord, host: CloudHsm['host']): (typeof deviceStates)[number] {

@@ -61,6 +61,19 @@ function beginDetaching(volume: Stored<VolumeRecord>): RowsChange {
 /** The exports for which no row has been found yet. Maps each attachment id to the id of its volume. */
 type UnclaimedExports = Map<string, string>;
 
+/**
+ * Why a volume is not served: the `host` lacks its data or cannot listen, or KMS refuses its `key`, for
+ * example because the key is disabled or the grant was revoked.
+ */
+type FailureCause = 'host' | 'key' | 'other';
+
+const KEY_REFUSALS = ['InvalidKMSKey.InvalidState', 'InvalidKMSKey.NotFound', 'AccessDeniedException'];
+
+function causeOf(error: unknown): FailureCause {
+  if (error instanceof VolumeError && ['not-found', 'internal'].includes(error.code)) return 'host';
+  return error instanceof ServiceError && KEY_REFUSALS.includes(error.code) ? 'key' : 'other';
+}
+
 const volumeIdOfRow = (row: string): string => row.slice(row.lastIndexOf('/') + 1);
 
 /**
@@ -79,7 +92,7 @@ function claimExportsOfRow(unclaimed: UnclaimedExports, row: string): readonly s
 export class Attachments {
   readonly #platform: Platform;
   /** Why each attached volume could not be exported again, by volume id. */
-  readonly #failures = new Map<string, { readonly reason: string; readonly isOfHost: boolean }>();
+  readonly #failures = new Map<string, { readonly reason: string; readonly cause: FailureCause }>();
   /** The slot that each running AttachVolume has reserved. Slots number the attachments of an account. */
   readonly #reserved = new Set<string>();
   /** The requests for exports that the host has not answered yet. */
@@ -94,11 +107,11 @@ export class Attachments {
   }
 
   /**
-   * The ids of the attached volumes that could not be exported again. It omits those for which the host lacks
+   * The attached volumes that could not be exported again. It omits those for which the host lacks
    * the data or cannot listen, which other problems report.
    */
-  get unserved(): readonly string[] {
-    return [...this.#failures].flatMap(([id, { isOfHost }]) => (isOfHost ? [] : id));
+  get unserved(): readonly { readonly id: string; readonly cause: FailureCause }[] {
+    return [...this.#failures].flatMap(([id, { cause }]) => (cause === 'host' ? [] : { id, cause }));
   }
 
   /**
@@ -426,8 +439,7 @@ export class Attachments {
       const reason = messageOf(error);
       if (this.#failures.get(volume.id)?.reason !== reason)
         log.warn('an attached volume cannot be served', { volume: arnOf(volume), reason });
-      const isOfHost = error instanceof VolumeError && ['not-found', 'internal'].includes(error.code);
-      this.#failures.set(volume.id, { reason, isOfHost });
+      this.#failures.set(volume.id, { reason, cause: causeOf(error) });
     }
   }
 }

@@ -208,6 +208,7 @@ export class ServerSeal {
       .flatMap((path) => describeFile(path, generation));
     return {
       Path: this.#path,
+      ...(this.#place === 'server' && checkFile(this.#path)),
       Sealed: !this.isOpen,
       Generation: generation,
       Rotating: this.#isRotating,
@@ -367,6 +368,16 @@ export class ServerSeal {
         `${this.#path} was replaced after the start. Put it back, or restart the server.`,
       );
     if (this.#nextPath === undefined) requireReplaceable(this.#path);
+  }
+}
+
+/** Reports why the next start could not load the seal. */
+function checkFile(path: string): Pick<SealState, 'FileProblem'> {
+  try {
+    loadSeal(path);
+    return {};
+  } catch (error) {
+    return { FileProblem: messageOf(error) };
   }
 }
 

@@ -41,6 +41,8 @@ const slot = structure(
 export const sealShape = structure(
   {
     Path: text,
+    /** Why a server could not load its seal file again. Absent on a key host. */
+    FileProblem: text,
     Sealed: flag,
     /** Starts at 1, and rises with each rotation of the root key. */
     Generation: count,
@@ -71,7 +73,7 @@ export const sealShape = structure(
      */
     KeyHostSince: count,
   },
-  ['Rotated', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
+  ['FileProblem', 'Rotated', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];

@@ -4,7 +4,14 @@
  */
 
 import type { KeyUsability } from '@lockholm/base/aws/shapes/lockholm';
-import { commandIn, type Fault, missingKeyFault, storeFault, unusable } from '@lockholm/base/aws/usability';
+import {
+  commandIn,
+  type Fault,
+  missingKeyFault,
+  noClusterFault,
+  storeFault,
+  unusable,
+} from '@lockholm/base/aws/usability';
 import { describeCluster } from '@lockholm/cloudhsm';
 import {
   describeStore,
@@ -90,10 +97,7 @@ async function findStoreFault(
   const cluster =
     (await kms.clusters.find(store, store.clusterId)) &&
     (await cloudHsm.clusters.get(store, store.clusterId));
-  if (cluster === undefined)
-    return {
-      fault: unusable('no HSM cluster', 'The cluster was deleted, or this server is a restore drill.'),
-    };
+  if (cluster === undefined) return { fault: noClusterFault };
   const fault = storeFault(entry, describeCluster(cluster.value, cloudHsm.host), store.region);
   return { fault, missing: new Set(entry.MissingKeys?.map(({ KeyId }) => KeyId)) };
 }

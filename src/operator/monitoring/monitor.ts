@@ -2,7 +2,7 @@
 
 import type { Log } from '@lockholm/base/log';
 import { isOutage } from '@lockholm/base/outage';
-import type { Problems, ProblemText } from '@lockholm/platform/service/problems';
+import type { OwnerFinding, Problems, ProblemText } from '@lockholm/platform/service/problems';
 import { problemLevels } from '@lockholm/platform/service/problems';
 import type { RunningSubsystem, Subsystem } from '@lockholm/platform/service/subsystem';
 
@@ -10,6 +10,8 @@ export interface Problem extends ProblemText {
   readonly kind: string;
   /** The detector's description of the problem. */
   readonly detail: string;
+  /** Whether it is only listed, and so fails no check and raises no alert. */
+  readonly isNotice: boolean;
 }
 
 type Watched = Pick<Subsystem, 'problems'>;
@@ -60,10 +62,17 @@ export class Monitor {
   readonly #started = new Map<Problems, unknown>([[ownProblems, this]]);
   readonly #log: Log;
   readonly #states = new Map<Problems, unknown>();
+  readonly #isOperatorAccount: (account: string) => Promise<boolean>;
+  /** The accounts with findings that are known to belong to other tenants. */
+  #tenants: ReadonlySet<string | undefined> = new Set();
   #unreadable: string | undefined;
   #reading: Promise<void> | undefined;
 
-  constructor(subsystems: readonly RunningSubsystem<Watched>[], log: Log) {
+  constructor(
+    subsystems: readonly RunningSubsystem<Watched>[],
+    log: Log,
+    isOperatorAccount = async (_account: string) => true,
+  ) {
     this.kinds = listProblems(subsystems.map(({ definition }) => definition));
     for (const {
       definition: { problems },
@@ -71,6 +80,7 @@ export class Monitor {
     } of subsystems)
       if (problems !== 'none') this.#started.set(problems, started);
     this.#log = log;
+    this.#isOperatorAccount = isOperatorAccount;
   }
 
   /** Returns why calls cannot succeed, or undefined. */
@@ -93,7 +103,7 @@ export class Monitor {
   }
 
   /**
-   * Reads the state and returns all problems. Concurrent calls share one read, and a failed read is itself a
+   * Reads the state and returns all problems and notices. Concurrent calls share one read, and a failed read is itself a
    * problem.
    */
   async inspect(): Promise<readonly Problem[]> {
@@ -118,6 +128,7 @@ export class Monitor {
         if (isOutage(error)) break;
       }
     }
+    if (!errors.some(isOutage)) await this.#findTenants().catch((error: unknown) => errors.push(error));
     const failed = errors.length > 0 ? 'the state of the server cannot be read' : undefined;
     if (failed !== undefined && this.#unreadable !== failed) this.#log.error(failed, { error: errors[0] });
     this.#unreadable = failed;
@@ -126,11 +137,28 @@ export class Monitor {
     done();
   }
 
+  async #findTenants(): Promise<void> {
+    const accounts = this.kinds.flatMap((kind) => this.#detect(kind)).flatMap(({ account }) => account ?? []);
+    const tenants = new Set<string>();
+    for (const account of new Set(accounts))
+      if (!(await this.#isOperatorAccount(account))) tenants.add(account);
+    this.#tenants = tenants;
+  }
+
   #find(onlyLevel?: Problem['level']): readonly Problem[] {
-    return this.kinds.flatMap(({ owner, detect, ...text }) => {
-      if (onlyLevel !== undefined && text.level !== onlyLevel) return [];
-      const detail = detect(this.#started.get(owner), this.#states.get(owner));
-      return detail === undefined ? [] : [{ ...text, detail }];
+    return this.kinds.flatMap((kind) => {
+      if (onlyLevel !== undefined && kind.level !== onlyLevel) return [];
+      const { owner: _, detect: __, ...text } = kind;
+      return this.#detect(kind).map(({ detail, account, isNotice = false }) => ({
+        ...text,
+        detail,
+        isNotice: isNotice || this.#tenants.has(account),
+      }));
     });
+  }
+
+  #detect({ owner, detect }: Monitor['kinds'][number]): readonly OwnerFinding[] {
+    const found = detect(this.#started.get(owner), this.#states.get(owner)) ?? [];
+    return typeof found === 'string' ? [{ detail: found }] : found;
   }
 }

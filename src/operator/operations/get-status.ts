@@ -27,6 +27,7 @@ import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { describeProgress, progressMembers } from '@lockholm/seal-rotation/operations/describe-domain';
 import { lowDiskIds } from '../monitoring/disks.ts';
+import type { Problem } from '../monitoring/monitor.ts';
 import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
 import { sandboxShape } from '../sandbox.ts';
 import { findSignInState } from './sign-in-state.ts';
@@ -55,6 +56,14 @@ const node = structure({
   /** Whether this node produced the response. */
   IsThis: flag,
 });
+const problem = structure({
+  Kind: text,
+  Alert: text,
+  Level: text,
+  Summary: text,
+  Detail: text,
+  Advice: text,
+});
 const output = structure(
   {
     Version: text,
@@ -72,9 +81,9 @@ const output = structure(
       ['Space', 'DataChecksums'],
     ),
     /** Everything that needs the operator, the most urgent first. */
-    Problems: listOf(
-      structure({ Kind: text, Alert: text, Level: text, Summary: text, Detail: text, Advice: text }),
-    ),
+    Problems: listOf(problem),
+    /** Findings that need no operator, such as another tenant's locked HSMs. Absent if there are none. */
+    Notices: listOf(problem),
     /** The ids of the disks that the problem `DiskLow` is about. */
     LowDisks: listOf(text),
     /** The server's certificates and trusted CAs. `Source` names the setting and its files. */
@@ -174,6 +183,7 @@ const output = structure(
     'DiskProblem',
     'Domain',
     'Nodes',
+    'Notices',
     'ObjectBucket',
     'PendingRenewal',
     'Rotation',
@@ -225,14 +235,7 @@ export const getStatus = (parts: OperatorParts) =>
         ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
         ...(server.node && { Nodes: await describeNodes(server.node) }),
         ...(server.database && { Database: await describeDatabase(server.database) }),
-        Problems: problems.map(({ kind, alert = kind, level, summary, detail, advice }) => ({
-          Kind: kind,
-          Alert: alert,
-          Level: level,
-          Summary: summary,
-          Detail: detail,
-          Advice: advice,
-        })),
+        ...describeProblems(problems),
         LowDisks: lowDiskIds(server.measureDisks()),
         Certificates: server
           .certificates()
@@ -276,6 +279,20 @@ export const getStatus = (parts: OperatorParts) =>
       };
     },
   });
+
+function describeProblems(all: readonly Problem[]): Pick<Status, 'Problems' | 'Notices'> {
+  const { problems = [], notices } = Object.groupBy(all, ({ isNotice }) => (isNotice ? 'notices' : 'problems'));
+  return { Problems: problems.map(describeProblem), ...(notices && { Notices: notices.map(describeProblem) }) };
+}
+
+const describeProblem = ({ kind, alert, level, summary, detail, advice }: Problem) => ({
+  Kind: kind,
+  Alert: alert ?? kind,
+  Level: level,
+  Summary: summary,
+  Detail: detail,
+  Advice: advice,
+});
 
 /**
  * A `catch` handler that ignores corruption. The status must be available for a corrupt database, because it

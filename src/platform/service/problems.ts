@@ -1,7 +1,9 @@
 /**
  * Defines how subsystems declare problems: conditions that need the operator's attention. Health checks,
- * `lockholm status`, the metric `lockholm_problem`, the alert rules and docs/reference/alerts.md all derive
- * from these declarations.
+ * `lockholm status`, `lockholm doctor`, the metric `lockholm_problem`, the alert rules and
+ * docs/reference/alerts.md all derive from these declarations.
+ *
+ * Whatever is known to make data unreadable or unrecoverable MUST be a problem, unless its owner chose it.
  */
 
 import type { SharedAlert } from './alerts.ts';
@@ -26,6 +28,21 @@ export interface ProblemText {
 }
 
 /**
+ * One of several findings of a detector. A finding is either a problem or a *notice*, which is listed but
+ * fails no check and raises no alert.
+ */
+export interface OwnerFinding {
+  readonly detail: string;
+  /**
+   * Set if only the owner of this account can fix it, as with locked HSMs. The finding is then a notice,
+   * unless the account is the operator's own.
+   */
+  readonly account?: string;
+  /** Whether it is a notice in any account, because its owner chose it or another problem has its cause. */
+  readonly isNotice?: boolean;
+}
+
+/**
  * Detects a problem. `detect` returns what it observed, or undefined if the problem is absent. The text may
  * name tenants and paths, except at level `unready`, where health checks show it. Any client can request a
  * health check, so the detectors for `unready` and `degraded` get no stored state, and MUST only read memory.
@@ -34,7 +51,7 @@ type Detector<Started, State> =
   | { readonly level: 'unready' | 'degraded'; detect(started: Started): string | undefined }
   | {
       readonly level: 'critical' | 'warning';
-      detect(started: Started, state: State | undefined): string | undefined;
+      detect(started: Started, state: State | undefined): string | readonly OwnerFinding[] | undefined;
     };
 
 export interface Problems<Started = unknown, State = unknown> {

@@ -68,7 +68,17 @@ const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
 /** The metrics by name, without the prefix `lockholm_`. */
 const rows: Readonly<Record<string, Metric>> = {
   problem: by('kind', '1 while the server has this problem.', ({ monitor, problems }) =>
-    monitor.kinds.map(({ kind }) => [kind, Number(problems.some((each) => each.kind === kind))] as const),
+    monitor.kinds.map(
+      ({ kind }) => [kind, Number(problems.some((each) => each.kind === kind && !each.isNotice))] as const,
+    ),
+  ),
+  notices: by(
+    'kind',
+    'Number of findings that are listed, but are not problems of the server.',
+    ({ monitor, problems }) =>
+      monitor.kinds.map(
+        ({ kind }) => [kind, problems.filter((each) => each.kind === kind && each.isNotice).length] as const,
+      ),
   ),
   leader: single('1 while this node is the leader, which runs the background jobs.', ({ leader }) =>
     Number(leader.isLeading),

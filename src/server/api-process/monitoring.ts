@@ -10,7 +10,9 @@ import { operatorSubsystem } from '@lockholm/operator';
 import { diskGauges } from '@lockholm/operator/monitoring/disks';
 import { FailedAuthentication } from '@lockholm/operator/monitoring/failed-authentication';
 import { Monitor } from '@lockholm/operator/monitoring/monitor';
+import { isOperatorAccount } from '@lockholm/operator/monitoring/own-accounts';
 import type { WatchedServer } from '@lockholm/operator/problems';
+import { readLastDrill } from '../drill-record.ts';
 import type { MonitoredApiProcess, ServingApiProcess } from './stages.ts';
 
 const MEASURE_MS = 10_000;
@@ -47,7 +49,14 @@ export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
     health: databaseWatch.health,
     measureDisks: () => [...databaseWatch.remoteDisks(), ...gauges.flatMap(({ disks }) => disks)],
     refreshDisks,
+    async findFailedDrill() {
+      const last = await readLastDrill(settings.data);
+      return last?.passed === false && last.repository === settings.backup ? last.time : undefined;
+    },
   } satisfies WatchedServer;
   const own = { definition: operatorSubsystem, started: watched };
-  return { ...watched, monitor: new Monitor([...apiProcess.host.running, own, ...apiProcess.others], log) };
+  const monitor = new Monitor([...apiProcess.host.running, own, ...apiProcess.others], log, (account) =>
+    isOperatorAccount(apiProcess.rows, apiProcess.live.current.facts, account),
+  );
+  return { ...watched, monitor };
 }

@@ -193,6 +193,7 @@ export interface MonitoredApiProcess extends ServingApiProcess {
   readonly failures: FailedAuthentication;
   readonly measureDisks: WatchedServer['measureDisks'];
   readonly refreshDisks: WatchedServer['refreshDisks'];
+  readonly findFailedDrill: WatchedServer['findFailedDrill'];
   readonly health: NodeHealth;
   readonly monitor: Monitor;
 }

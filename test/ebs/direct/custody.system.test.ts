@@ -211,7 +211,7 @@ test('the holder of a connection key reads on without permissions and under a di
   assert.equal(await level(holder, VolumeId), 'not-known');
 });
 
-test('the metrics count attachments and their traffic, and report a volume that a disabled key keeps closed', async () => {
+test('the metrics count attachments and their traffic, and a volume that a disabled key keeps closed is only a notice', async () => {
   const metrics = async () =>
     (
       await fetch(`${(await site.operator<{ AdminEndpoint: string }>('GetStatus')).AdminEndpoint}/metrics`)
@@ -223,8 +223,9 @@ test('the metrics count attachments and their traffic, and report a volume that 
   await site.kms('DisableKey', { KeyId });
   killProcesses(site.server().pid, 'volume-host/main');
   await waitFor('the metric of VolumeNotServed', async () =>
-    (await metrics()).includes('kind="VolumeNotServed"} 1'),
+    (await metrics()).includes('lockholm_notices{kind="VolumeNotServed"} 1'),
   );
+  assert.match(await metrics(), /^lockholm_problem\{kind="VolumeNotServed"\} 0$/m);
 });
 
 test('a legal order lists volumes and snapshots', async (t) => {

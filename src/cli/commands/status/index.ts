@@ -5,6 +5,7 @@ import { lockholmVersion } from '@lockholm/base/files/version';
 import { counted, countedEntries } from '@lockholm/base/text/counted';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import { serverProblems } from '@lockholm/operator/problems';
+import type { Settings } from '@lockholm/settings/settings';
 import type { Command } from 'commander';
 import { commandLine } from '../../client/command-line.ts';
 import {
@@ -14,7 +15,8 @@ import {
   OperatorFailure,
 } from '../../client/operator-client.ts';
 import { sealAdvice } from '../../client/seal-state.ts';
-import { addServerOptions } from '../../program/program.ts';
+import { findSettingsFile } from '../../installation/settings-file.ts';
+import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
 import { describeDigestFallbacks } from '../../terminal/digest-fallbacks.ts';
 import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -23,6 +25,7 @@ import { readableSize } from '../../terminal/progress.ts';
 import { rotationLines } from '../admin/domain/progress.ts';
 import { checkpointLines } from '../audit/checkpoint.ts';
 import { clustersText, keyStoresText } from './hsms.ts';
+import { findRecoveryProblems, problemsText } from './problems.ts';
 
 const defineCommand = (program: Command) =>
   addServerOptions(
@@ -36,8 +39,8 @@ const defineCommand = (program: Command) =>
 
 type Options = OptionsOf<typeof defineCommand>;
 
-export function registerStatus(program: Command): void {
-  defineCommand(program).action(async (options) => {
+export function registerStatus(program: Command, settingsFor: (flags: Flags) => Settings): void {
+  defineCommand(program).action(async (options, self) => {
     const outage = await findKeyHostOutage(options.data);
     if (outage !== undefined) {
       showOutage('KeyHostUnavailable', outage, options);
@@ -51,7 +54,9 @@ export function registerStatus(program: Command): void {
       throw new Failure('The node runs, but the rest of its status needs the database.');
     });
     try {
-      showStatus(status, options);
+      const flags = givenFlags(self);
+      const local = findRecoveryProblems(status, settingsFor(flags), findSettingsFile(flags.config));
+      showStatus({ ...status, Problems: [...status.Problems, ...local] }, options);
     } catch (error) {
       // A TypeError means that the server runs another version, whose status can lack any field.
       throw error instanceof TypeError ? otherVersion(status, error) : error;
@@ -69,8 +74,8 @@ function showStatus(status: Status, { json, check, data }: Options): void {
     ]);
   const isCritical = status.Problems.some(({ Level }) => Level !== 'warning');
   if (isCritical || status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
-  if (check && status.Problems.length > 0)
-    throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
+  const kinds = new Set(status.Problems.map(({ Kind }) => Kind));
+  if (check && kinds.size > 0) throw new Failure(`The server needs attention: ${[...kinds].join(', ')}.`);
 }
 
 /**
@@ -164,14 +169,6 @@ function theftText({ Theft }: Status, data: string): readonly string[] {
     `for the steps that remain: ${commandLine({ data }, 'custody', 'report')}`,
   ];
 }
-
-const problemsText = ({ Problems, Theft }: Pick<Status, 'Problems' | 'Theft'>): readonly string[] =>
-  Problems.length === 0
-    ? [Theft?.UnsecuredAccounts ? 'none besides the theft' : 'none']
-    : Problems.flatMap(({ Kind, Alert, Level, Summary, Detail, Advice }) => [
-        `${Alert === Kind ? Kind : `${Alert}/${Kind}`} (${Level}): ${Detail}`,
-        ...`${Summary} ${Advice}`.split(/(?<=\.) /).map((sentence) => `  ${sentence}`),
-      ]);
 
 function backupText({ Backup }: Status): readonly string[] {
   const { Repository, Problem, NewestPoint, VolumesAsOf, IncompletePoints, NotBackedUp, Drill } = Backup;

@@ -20,13 +20,16 @@ import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { readLastDrill } from '@lockholm/server/drill-record';
 import { callOperator } from '../../client/operator-client.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
-import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
-import { findRenewedCertificates, type RenewedCertificate } from '../../setup/certificates.ts';
-import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../../setup/recovery-folder.ts';
-import { copiesSeal } from '../../setup/service.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
+import {
+  compareCopies,
+  compareSealCopy,
+  copyCommand,
+  renewSealCommand,
+  whyNotCompared,
+} from '../recovery-copies.ts';
 
 /** The longest acceptable time since the last restore drill. */
 const DRILL_DAYS = 90;
@@ -88,74 +91,28 @@ const sealCopy: Check = (doctorContext) => {
       'none',
     );
   const copy = join(folder, 'seal');
-  const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
   if (!existsSync(copy))
-    return doctorContext.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(doctorContext, copy, renew);
+    return doctorContext.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(doctorContext, copy);
   // Do not move ca.pem, which has no secret. The root user's AWS profile refers to it by its path.
   const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
   return passUnless(
-    !readFileSync(copy).equals(readFileSync(path)) && fault(`${copy} differs from the present seal.`, renew),
+    compareSealCopy(path, copy),
     beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
     isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move, 'in-memory'),
   );
 };
 
-/**
- * Evaluates the recovery folder's copy of the configuration file. An outdated copy is reported only if a
- * restore with it would fail or be less safe.
- */
-function evaluateSettingsCopy(copy: string, path: string, renew: string) {
-  const [saved, present] = [copy, path].map((each) => readAsRestored(each, path));
-  if (saved === undefined || present === undefined)
-    return fault(`${copy} differs from ${path}, and a restore could not use it.`, renew);
-  const harm = findHarm(saved, present);
-  if (harm === undefined) return false;
-  return (harm.consequence === 'fails' ? fault : note)(`${copy} is outdated: ${harm.text}.`, renew);
-}
-
-const copyCommand = (path: string, copy: string): string =>
-  `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
-
-const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
-  note(
-    `${cert.path} was renewed. A restore installs the older copy, and asks for a new certificate if that copy has expired. Update the copy if you revoked the older certificate:`,
-    [cert, key].map(({ path, copy }) => copyCommand(path, join(folder, copy))).join(' && '),
-  );
-
-/**
- * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. The files can be
- * compared only while the folder's disk is connected.
- */
+/** Checks the recovery folder's copies of files, of the local CA and of the root access keys. */
 const recoveryCopies: Check = async (doctorContext) => {
   const { settings, file } = doctorContext;
   const { recoveryFolder: folder } = settings;
   if (folder === null) return skipped('No recovery folder is configured.');
-  // The weekly check runs as the service's user, who cannot enter the folder even while it is connected.
-  if (!existsSync(`${folder}/.`)) return skipped(`${folder} is not connected, or this user cannot read it.`);
-  if (!(copiesSeal(settings) ? existsSync(join(folder, SEAL_COPY)) : findSettingsCopy(folder)))
-    return skipped(`${folder} has no recovery files. Its disk may not be connected.`);
-  const settingsCopy = settingsCopyFor(settings.servers.zones);
-  const files = [...(file ? [{ copy: settingsCopy, path: file }] : []), ...recoveryFiles(settings)];
-  if (files.length === 0) return skipped('There is no configuration file to compare.');
-  const renewed = findRenewedCertificates(settings, folder);
-  const others = files.filter(
-    ({ copy }) => !renewed.some(({ cert, key }) => [cert.copy, key.copy].includes(copy)),
-  );
-  const findings = others.map(({ copy: name, path }) => {
-    const copy = join(folder, name);
-    const renew = copyCommand(path, copy);
-    if (!existsSync(path)) return skipped(`${path} is missing, so its copy cannot be compared.`);
-    if (!existsSync(copy))
-      return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew, name);
-    if (readFileSync(path).equals(readFileSync(copy))) return false;
-    if (name === settingsCopy) return evaluateSettingsCopy(copy, path, renew);
-    return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
-  });
+  const obstacle = whyNotCompared(settings, folder, file);
+  if (obstacle !== undefined) return skipped(obstacle);
   return passUnless(
-    ...findings,
-    ...renewed.map((each) => noteRenewal(each, folder)),
+    ...compareCopies(settings, folder, file),
     settings.tls === 'auto' && evaluateAuthorityCopy(join(folder, 'ca.pem'), authorityPath(settings.data)),
     ...(await evaluateRootKeys(doctorContext, join(folder, 'credentials'))),
   );
@@ -202,12 +159,15 @@ const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
  * Checks the seal's copy while its disk is disconnected, as is normal for a disk in a safe. Only a restore
  * drill with that copy proves that the copy is current.
  */
-async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string, renew: string) {
+async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string) {
   const last = await readLastDrill(settings.data);
   if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
   const prove = command('backup', 'drill', '--seal', copy);
   return seals.some(hasChanged)
-    ? fault('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
+    ? fault(
+        'The seal has changed, and its copy may be outdated. Connect its disk:',
+        `${renewSealCommand(settings.seal, copy)} && ${prove}`,
+      )
     : skipped(`${copy} is not connected, and the last drill did not prove it.`, prove);
 }
 

@@ -42,14 +42,18 @@ export const startLine = (doctorContext: DoctorContext, ...words: readonly strin
     ? systemctl(doctorContext, 'start lockholm')
     : doctorContext.command(...words);
 
+/** The problems of the server that the checks `disks` and `drill` report, also while it is stopped. */
+const CHECKED_SEPARATELY = ['DiskLow', 'DrillFailed'];
+
 const server: Check = (doctorContext) => {
   const { status, outage, command } = doctorContext;
   if (status !== undefined)
-    // The check `disks` reports low disk space.
     return passUnless(
-      ...status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
-        (Level === 'unready' ? fault : problem)(`${Kind} (${Detail}). ${Advice}`, command('status'), Kind),
+      ...status.Problems.filter(({ Kind }) => !CHECKED_SEPARATELY.includes(Kind)).map(
+        ({ Kind, Detail, Advice, Level }) =>
+          (Level === 'unready' ? fault : problem)(`${Kind} (${Detail}). ${Advice}`, command('status'), Kind),
       ),
+      ...(status.Notices ?? []).map(({ Kind, Detail }) => note(`${Kind} (${Detail}).`, command('status'))),
     );
   if (outage?.isRunning) return fault(outage.reason, command('status'));
   return fault(outage?.reason ?? 'No server runs.', startLine(doctorContext, 'serve'));

@@ -1,0 +1,57 @@
+/**
+ * Finds the custom key stores and clusters whose keys cannot be used, for monitoring. It applies the rules
+ * that the console and `lockholm key list` apply (base/aws/usability.ts), so all of them agree.
+ */
+
+import { clusterFault, type Fault, isDisconnected, noClusterFault } from '@lockholm/base/aws/usability';
+import type { KeyStoreRecord } from '@lockholm/kms';
+import type { CloudHsm } from '../dependencies.ts';
+import { awaitsUnlockCode, describeCluster } from '../lifecycle/describe.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+
+export interface Outage {
+  readonly account: string;
+  /** Undefined for a key store whose cluster is deleted. */
+  readonly cluster: ClusterRecord | undefined;
+  /** Whether an HSM waits for the unlock code. */
+  readonly isLocked: boolean;
+  /** Names the key store or the cluster, the cause, and the command that ends the outage. */
+  readonly detail: string;
+}
+
+/**
+ * Returns the outages of all accounts. It omits what an owner has chosen: a disconnected key store, and a
+ * cluster that has neither a key store nor HSMs.
+ */
+export async function findOutages({ clusters, keyStores, host }: CloudHsm): Promise<readonly Outage[]> {
+  const stores = await Array.fromAsync(keyStores.everywhere(), ({ value }) => value);
+  const all = await Array.fromAsync(clusters.intact(), ({ value }) => value);
+  const active = new Map(all.filter(({ state }) => state === 'ACTIVE').map((each) => [each.id, each]));
+  const withStore = new Set(stores.map(({ clusterId }) => clusterId));
+
+  function check(name: string, { account, region }: KeyStoreRecord | ClusterRecord, cluster?: ClusterRecord) {
+    const users = cluster && withStore.has(cluster.id) ? [{ CloudHsmClusterId: cluster.id }] : [];
+    const fault = cluster
+      ? clusterFault(describeCluster(cluster, host), { region, stores: users })
+      : noClusterFault;
+    if (fault?.kind !== 'unusable') return [];
+    const isLocked = cluster?.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) ?? false;
+    return { account, cluster, isLocked, detail: `${name} of account ${account}: ${describeFault(fault)}` };
+  }
+
+  return [
+    ...stores
+      .filter(({ state }) => !isDisconnected(state))
+      .flatMap((store) => check(`key store ${store.id} (${store.name})`, store, active.get(store.clusterId))),
+    ...[...active.values()]
+      .filter((cluster) => !withStore.has(cluster.id) && hasCreatedHsm(cluster))
+      .flatMap((cluster) => check(cluster.id, cluster, cluster)),
+  ];
+}
+
+/** Whether the cluster has an HSM that is neither being created nor being deleted. */
+export const hasCreatedHsm = ({ hsms }: ClusterRecord): boolean =>
+  hsms.some(({ state }) => state === 'ACTIVE');
+
+const describeFault = ({ reason, command }: Fault): string =>
+  command === undefined ? reason : `${reason}. Its owner runs: ${command}`;

@@ -1,0 +1,21 @@
+/** Tells the operator's own accounts from those of other tenants. */
+
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { accountAliases } from '@lockholm/custody-rules/names';
+import { accountTable, COMPANY } from '@lockholm/platform/auth/accounts';
+import type { Rows } from '@lockholm/platform/database/rows-contract';
+import type { Settings } from '@lockholm/settings/settings';
+
+/**
+ * Whether the account is the operator's own: one that is declared with `--self-hosted`, the company's account
+ * from `lockholm init`, or the first account unless `--self-hosted no` has declared it to be a customer's.
+ */
+export async function isOperatorAccount(rows: Rows, facts: Settings['facts'], id: string): Promise<boolean> {
+  if (id === FIRST_ACCOUNT) return !facts.some(({ fact }) => fact === 'hosted');
+  const name = (await rows.get(accountTable, id))?.value.name;
+  const aliases = accountAliases(id, name);
+  return (
+    name === COMPANY ||
+    facts.some(({ fact, about }) => fact === 'selfhosted' && aliases.includes(about.account ?? ''))
+  );
+}
