@@ -169,8 +169,8 @@ groups:
           severity: critical
         annotations:
           summary: No HSM of a cluster is running, so the cluster’s KMS keys cannot be used.
-          description: "`lockholm status` shows the state of each HSM and the command that fixes it. This alert ignores clusters
-            that are waiting for a tenant’s unlock code, or that run on a tenant’s machines."
+          description: "`lockholm status` shows the state of each HSM and the command that fixes it. `HsmsLocked` covers clusters
+            that wait for their unlock code, and `KeyStoreUnavailable` those on a tenant’s machines."
       - alert: LockholmCertificateInvalid
         expr: lockholm_problem{kind="CertificateUnusable"} == 1
         for: 0m
@@ -190,6 +190,24 @@ groups:
           description: "`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and
             connects it again. See docs/kms/custom-key-stores.md or docs/kms/external-key-stores.md for the error
             codes."
+      - alert: LockholmHsmsLocked
+        expr: lockholm_problem{kind="HsmsLocked"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The HSMs of a connected key store or of a cluster are locked, so their keys cannot be used.
+          description: HSMs with manual unlock are locked after each restart. Their owner unlocks them with the command that
+            `lockholm status` shows. The locked HSMs of other tenants are listed there too, but raise no alert.
+      - alert: LockholmKeyStoreUnavailable
+        expr: lockholm_problem{kind="KeyStoreUnavailable"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A connected key store or a cluster has no HSM that works, so its keys cannot be used.
+          description: "`lockholm status` shows the state of each HSM and the command that fixes it. If the keys are not needed
+            for now, their owner disconnects the key store."
       - alert: LockholmHsmKeysMissing
         expr: lockholm_problem{kind="HsmKeysMissing"} == 1
         for: 5m
@@ -199,6 +217,15 @@ groups:
           summary: The HSMs of a custom key store lack KMS keys that a backup or a related cluster has or may have.
           description: Inform the tenant, who restores the keys with the command that `lockholm status` shows, or schedules their
             deletion. Until then, the cluster’s backups are kept, and the store takes no new keys.
+      - alert: LockholmHsmKeysLost
+        expr: lockholm_problem{kind="HsmKeysLost"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The HSMs of a custom key store lack KMS keys that no backup has, so data under those keys cannot be read.
+          description: "`lockholm status` names the keys. Inform the tenant, who may have a copy of a backup for `lockholm
+            key-store restore`. Otherwise the tenant gives the keys up, by scheduling their deletion."
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m
@@ -254,9 +281,9 @@ groups:
           severity: critical
         annotations:
           summary: An attached volume could not be opened again after a restart.
-          description: Look for `cannot be served` in the server log. Usually its KMS key is disabled, its key store is
-            disconnected or its grant was revoked. The tenant corrects that or detaches the volume; the server retries
-            every minute.
+          description: Look for `cannot be served` in the server log. The server retries every minute. If the volume’s KMS key is
+            disabled, its key store is disconnected or its grant was revoked, `lockholm status` lists the volume, but no
+            alert fires.
       - alert: LockholmCertificateInvalid
         expr: lockholm_problem{kind="CertificateExpired"} == 1
         for: 0m
@@ -287,6 +314,14 @@ groups:
           summary: No node is known to be the leader, so rotations, deletions and other background work may have stopped.
           description: "`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can
             write to the database."
+      - alert: LockholmSealFileUnusable
+        expr: lockholm_problem{kind="SealFileUnusable"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The seal file is missing or cannot be loaded, so no data could be read after the next start.
+          description: Do not restart the server. Mount the disk of the seal, or put back the copy from the recovery folder.
       - alert: LockholmSealSlotFailing
         expr: lockholm_problem{kind="SealSlotFailing"} == 1
         for: 65m
@@ -505,6 +540,14 @@ groups:
           summary: The check for keys at risk has not finished, so such keys may go undetected.
           description: With many keys, the check continues in the background. Run `lockholm status` again in a minute. If the
             problem remains, check whether the machine or its database is overloaded.
+      - alert: LockholmDrillFailed
+        expr: lockholm_problem{kind="DrillFailed"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last restore drill failed, so a restore may fail or lose data.
+          description: Run `lockholm backup drill` again, and fix what it reports. The problem ends when a drill passes.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m

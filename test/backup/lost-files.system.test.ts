@@ -5,12 +5,13 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { tableRows } from '../support/documents.ts';
 import { waitFor } from '../support/polling.ts';
-import { follow, printedCommand } from '../support/printed-commands.ts';
+import { follow, printedCommand, runPrinted } from '../support/printed-commands.ts';
+import { awaitReported } from '../support/problem-rule.ts';
 import { buildSite, copyFiles } from './lost-files-site.ts';
 
 const site = await buildSite();
@@ -38,8 +39,16 @@ const damages = {
 };
 
 async function refusal(): Promise<string> {
-  return (await site.start()) ?? assert.fail('the server has started');
+  const message = (await site.start()) ?? assert.fail('the server has started');
+  assert.equal((await site.run('status --check')).code, 1);
+  return message;
 }
+
+/** Waits until `status --check`, `doctor` and the alerts all report this problem. */
+const reports = (kind: string) => awaitReported(site.run, ({ problems }) => problems.includes(kind));
+/** Waits until they all report no problem, except that `recover` has kept the data that it replaced. */
+const reportsNothing = () =>
+  awaitReported(site.run, ({ problems }) => problems.every((kind) => kind === 'ReplacedDataKept'));
 
 const starts = async (): Promise<void> => assert.equal(await site.start(), undefined);
 
@@ -62,6 +71,7 @@ async function statusOfLostVolumes(): Promise<string> {
   const [status, scrub] = [await site.run('status'), await site.run('admin scrub')];
   assert.deepEqual([status.code, scrub.code], [1, 1], status.output + scrub.output);
   assert.doesNotMatch(status.output, /KMS key/);
+  await reports('VolumeDataLost');
   assert.equal(
     printedCommand(scrub.output, 'backup restore'),
     printedCommand(status.output, 'backup restore'),
@@ -153,8 +163,49 @@ for (const [pattern, damage, response] of TABLE)
     await site.readAll();
     const status = await site.run('status');
     assert.equal(status.code, 0, status.output);
+    await reportsNothing();
     await requireGoodBackup();
   });
+
+test('a seal that is lost while the server runs fails the check', async () => {
+  await site.reset();
+  await starts();
+  damages.deleted('../seal/seal');
+  assert.match((await site.run('status --check')).stderr, /SealFileUnusable/);
+  await reports('SealFileUnusable');
+  copyFiles(join(site.cwd, 'safe/seal'), join(data, '../seal'));
+  await reportsNothing();
+});
+
+test('an outdated recovery folder fails the check, but one in its safe does not', async () => {
+  await site.reset();
+  await starts();
+  const safe = join(site.cwd, 'safe');
+  for (const name of ['seal', 'lockholm.yaml']) {
+    truncateSync(join(safe, name));
+    const { stdout, stderr } = await site.run('status --check');
+    assert.match(stderr, /RecoveryFolderOutdated/);
+    await reports('RecoveryFolderOutdated');
+    renameSync(safe, `${safe}-away`);
+    await reportsNothing();
+    renameSync(`${safe}-away`, safe);
+    const [, command = ''] = /Run: (.*)/.exec(stdout) ?? assert.fail(stdout);
+    assert.equal((await runPrinted(command, terminal)).code, 0, command);
+  }
+  await reportsNothing();
+});
+
+test('a failed drill fails the check until a drill passes', async () => {
+  await site.reset();
+  await starts();
+  assert.equal((await site.run('seal create other-seal')).code, 0);
+  assert.equal((await site.run('backup drill --seal other-seal')).code, 1);
+  const { stdout, stderr } = await site.run('status --check');
+  assert.match(stderr, /DrillFailed/);
+  await reports('DrillFailed');
+  await follow(stdout, 'backup drill', terminal);
+  await reportsNothing();
+});
 
 test('a server needs neither seal.generation-N nor credentials, and does not create them again', async () => {
   await site.reset();

@@ -281,8 +281,13 @@ export const getStatus = (parts: OperatorParts) =>
   });
 
 function describeProblems(all: readonly Problem[]): Pick<Status, 'Problems' | 'Notices'> {
-  const { problems = [], notices } = Object.groupBy(all, ({ isNotice }) => (isNotice ? 'notices' : 'problems'));
-  return { Problems: problems.map(describeProblem), ...(notices && { Notices: notices.map(describeProblem) }) };
+  const { problems = [], notices } = Object.groupBy(all, ({ isNotice }) =>
+    isNotice ? 'notices' : 'problems',
+  );
+  return {
+    Problems: problems.map(describeProblem),
+    ...(notices && { Notices: notices.map(describeProblem) }),
+  };
 }
 
 const describeProblem = ({ kind, alert, level, summary, detail, advice }: Problem) => ({

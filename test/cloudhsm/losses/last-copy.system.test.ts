@@ -151,7 +151,7 @@ test('without a backup that has every key, the owner chooses, and a damaged back
   assert.ok(await site.decrypts(older));
 });
 
-test('a key that no backup has is only reported', async (t) => {
+test('a key that no backup has fails the check, but does not stop new keys', async (t) => {
   const site = await start(t, 'the server', false);
   await takeSnapshot(site);
   const { id } = await site.createKey();
@@ -160,6 +160,7 @@ test('a key that no backup has is only reported', async (t) => {
   const status = (await site.operate('status')).output;
   assert.match(status, new RegExp(`LACK KMS keys \\(1\\): ${id}`));
   assert.doesNotMatch(status, /HsmKeysMissing/);
+  await waitFor('the problem', async () => /HsmKeysLost/.test((await site.operate('status --check')).stderr));
   assert.ok(await site.decrypts(await site.createKey()));
 });
 

@@ -57,7 +57,7 @@ export class Site {
       await reservePorts(),
     ];
     await Promise.all(['home', 'private'].map((name) => mkdir(this.path(name))));
-    await writeFile(this.path('server.yaml'), 'hsm-allow-list: [127.0.0.1]\n');
+    await writeFile(this.path('server.yaml'), 'hsm-allow-list: [127.0.0.1]\nadmin-listen: 127.0.0.1:0\n');
     if (this.hasBackup) await this.succeed('lockholm backup init repository');
     if (this.place === 'the operator’s host') await this.startHost();
     await this.startServer();

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { checkKeys, type Loss, losses, recover, takeSnapshot } from './losses.ts';
+import { assertProblemRule } from './rule.ts';
 import { type Place, Site } from './site.ts';
 
 /** `newest` is the age of the store's newest key, compared with the daily backup. */
@@ -55,13 +56,16 @@ export function testLosses(rows: readonly Row[]): void {
       const keys = newest === 'older' ? [older] : [older, await site.createKey()];
 
       await losses[loss](site);
+      await assertProblemRule(site, keys);
       const hasDaily = [site.backupsFolder, site.path('copies')].some((each) =>
         existsSync(join(each, daily)),
       );
       const transcript = await recover(site);
 
       const hasAll = site.hasBackup || loss === 'one HSM is altered';
-      await checkKeys(site, keys, (key) => hasAll || (hasDaily && key === older), transcript);
+      await assertProblemRule(site, keys);
+      const usable = await checkKeys(site, keys, (key) => hasAll || (hasDaily && key === older), transcript);
+      if (usable.length < keys.length) await assertProblemRule(site, usable);
       assert.ok(await site.decrypts(await site.createKey()));
       if (!site.hasBackup) await site.backUp();
       await site.succeed('lockholm key-store drill vault');

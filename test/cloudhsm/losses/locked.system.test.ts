@@ -1,0 +1,84 @@
+/** Locked HSMs fail the operator's check only in the operator's own accounts, and only if they are needed. */
+import assert from 'node:assert/strict';
+import { appendFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { waitFor } from '../../support/polling.ts';
+import { printedCommand } from '../../support/printed-commands.ts';
+import { awaitReported } from '../../support/problem-rule.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { losses } from './losses.ts';
+import { Site } from './site.ts';
+
+await requirePrograms('bash');
+
+const site = await Site.start('the server', true);
+after(() => site.stop());
+const key = await site.createKey();
+
+/** Waits for exactly these problems and notices. The site keeps the store's secrets on the server. */
+function reports(expected: { problems?: string; notices?: string }) {
+  const join = (kinds: readonly string[]) => kinds.filter((kind) => !kind.includes('Secrets')).join();
+  return awaitReported(
+    (words) => site.operate(words),
+    ({ problems, notices }) =>
+      join(problems) === (expected.problems ?? '') && join(notices) === (expected.notices ?? ''),
+  );
+}
+
+async function restart(): Promise<void> {
+  await site.stopMachine();
+  await site.startMachine();
+}
+
+test('another tenant’s locked store is listed, but does not fail the check', async () => {
+  await restart();
+  assert.equal(await site.decrypts(key), false);
+  assert.match((await site.operate('status --check')).stdout, /HsmsLocked \(notice.*\(vault\) of account/);
+  await reports({ notices: 'HsmsLocked' });
+  assert.equal((await site.operate('status')).code, 0);
+});
+
+test('the operator’s own locked store fails the check, but no health check, until it is unlocked', async () => {
+  const fact = '{fact: selfhosted, account: shop, declared-by: ana, declared-at: 2026-01-01}';
+  appendFileSync(site.path('server.yaml'), `facts: [${fact}]\n`);
+  assert.equal((await site.operate('admin reload')).code, 0);
+  await reports({ problems: 'HsmsLocked' });
+  const { AdminEndpoint, Endpoint } = await callOperator(site.path('server'), 'GetStatus', {});
+  for (const url of [`${AdminEndpoint}/readyz`, `${AdminEndpoint}/livez`, `${Endpoint}/healthz`]) {
+    const response = await fetch(url);
+    assert.equal(response.status, 200, url);
+    assert.doesNotMatch(await response.text(), /degraded|locked/);
+  }
+  await site.succeed(printedCommand((await site.operate('status --check')).stdout, 'key-store unlock'));
+  assert.ok(await site.decrypts(key));
+  await reports({});
+});
+
+test('a disabled key and a disconnected store are no problem, even if the HSMs are locked', async () => {
+  await site.api.call(kms, 'DisableKey', { KeyId: key.id });
+  await site.succeed('lockholm key-store disconnect vault');
+  await restart();
+  await reports({});
+});
+
+test('a store that cannot connect to locked HSMs has only that problem', async () => {
+  const { CustomKeyStoreId = '' } = await site.store();
+  await site.api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword: 'any-password' });
+  await site.api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId });
+  await waitFor('the failure', async () => (await site.store()).ConnectionState === 'FAILED');
+  await reports({ problems: 'HsmsLocked' });
+});
+
+test('a store whose cluster is deleted fails the check until its owner disconnects it', async () => {
+  await losses['the HSMs are deleted'](site);
+  await waitFor('the deletion of the HSMs', async () => (await site.hsms()).length === 0);
+  await site.api.call(cloudhsm, 'DeleteCluster', { ClusterId: site.clusterId });
+  const operate = (words: string) => site.operate(words);
+  await awaitReported(operate, ({ problems }) => problems.includes('KeyStoreUnavailable'));
+  const { CustomKeyStoreId = '' } = await site.store();
+  await site.api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
+  await reports({});
+});
