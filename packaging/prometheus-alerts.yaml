@@ -226,6 +226,17 @@ groups:
           summary: The HSMs of a custom key store lack KMS keys that no backup has, so data under those keys cannot be read.
           description: "`lockholm status` names the keys. Inform the tenant, who may have a copy of a backup for `lockholm
             key-store restore`. Otherwise the tenant gives the keys up, by scheduling their deletion."
+      - alert: LockholmHsmSecretsNotCopied
+        expr: lockholm_problem{kind="HsmSecretsNotCopied"} == 1
+        for: 60m
+        labels:
+          severity: critical
+        annotations:
+          summary: The only known copy of an HSM cluster’s secrets is on the machine of the server or of the HSMs, so its keys
+            would be lost with that machine.
+          description: The cluster’s owner copies its secrets file to the recovery folder or off the machine, checks the copy with
+            `lockholm key-store drill`, and records it with the command that `lockholm status` shows. The clusters of
+            other tenants are listed there too, but raise no alert.
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m

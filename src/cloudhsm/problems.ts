@@ -90,6 +90,16 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         'Otherwise the tenant gives the keys up, by scheduling their deletion.',
       detect: (_, inventory) => listed(inventory?.lostKeys),
     },
+    HsmSecretsNotCopied: {
+      level: 'critical',
+      minutes: 60,
+      summary:
+        'The only known copy of an HSM cluster’s secrets is on the machine of the server or of the HSMs, so its keys would be lost with that machine.',
+      advice:
+        'The cluster’s owner copies its secrets file to the recovery folder or off the machine, checks the copy with `lockholm key-store drill`, ' +
+        'and records it with the command that `lockholm status` shows. The clusters of other tenants are listed there too, but raise no alert.',
+      detect: (_, inventory) => inventory?.uncopiedSecrets,
+    },
     DeviceUnusable: {
       level: 'critical',
       minutes: 2,

@@ -141,7 +141,7 @@ function guidesFor(
       return 'alias/imported';
     },
     async 'custom-key-store'() {
-      await run('key-store create vault');
+      await run('key-store create vault --secrets lockholm-secrets');
       await run('key create stored --key-store vault');
       return 'alias/stored';
     },
@@ -168,7 +168,9 @@ function guidesFor(
         async () => (await api.call(model, 'ListHsmMachines', {})).Machines[0]?.Connected || undefined,
       );
       // The guide runs this command on the machine of the HSMs, and then moves the secrets off that machine.
-      const [ResourceId] = /cluster-\w+/.exec(await run('key-store create own --secrets-on hsms')) ?? [];
+      const [ResourceId] =
+        /cluster-\w+/.exec(await run('key-store create own --secrets lockholm-secrets --secrets-on hsms')) ??
+        [];
       const hsms = closing.adopt(new CloudHSMV2(sdk), (client) => client.destroy());
       await hsms.tagResource({ ResourceId, TagList: [{ Key: SECRETS_TAG, Value: 'elsewhere' }] });
       await run('key create own --key-store own');

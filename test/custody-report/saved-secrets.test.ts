@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 import { SECRETS_TAG } from '../../src/base/aws/secrets-tag.ts';
 import { locateThisMachine } from '../../src/cli/commands/key-store/secrets-location.ts';
 import { recordSecretsTag } from '../../src/cloudhsm/lifecycle/saved-secrets.ts';
+import { describeUncopiedSecrets } from '../../src/cloudhsm/lifecycle/uncopied-secrets.ts';
 import type { ClusterRecord, SecretsHistory } from '../../src/cloudhsm/model/cluster.ts';
 import { findingsOf } from '../../src/custody-report/present/report/findings.ts';
 import { overviewText } from '../../src/custody-report/present/terminal/overview.ts';
@@ -117,6 +118,37 @@ test('a former administrator of the server may have kept the secrets', async () 
   assert.equal((await reporter({ declarations }).ask('eve', FIRST)).level, 'not-known');
 });
 
+test('secrets in the recovery folder serve its keepers, and a thief only while it is connected', async () => {
+  const keeper = (party: string) => [
+    declare('party', { party, kind: 'backup-provider', owner: party }),
+    declare('reader', { party, place: 'recovery-folder' }),
+  ];
+  const present = [...declared, ...keeper('notary')];
+  const declarations = async () =>
+    [[...declared, ...keeper('bank')], present].map((facts, i) => ({
+      from: i * 50,
+      event: '',
+      facts,
+      host: HOST,
+      user: machine.user,
+    }));
+  const levels = (isRecoveryFolderConnected: boolean) => {
+    const given = { hsm, declared: present, sources: { declarations } };
+    const asked = reporterOf(kms, {
+      ...given,
+      machine: { hasRecoveryFolder: true, isRecoveryFolderConnected },
+    });
+    return Array.fromAsync(['notary', 'bank', 'root', THIEF], (who) => asked.ask(who, FIRST)).then((all) =>
+      all.map(({ level }) => level),
+    );
+  };
+  await put(FIRST, { elsewhere: 1 });
+  assert.deepEqual(await levels(true), ['no', 'no', 'no', 'only-through']);
+  await put(FIRST, { 'recovery-folder': 1, elsewhere: 2 });
+  assert.deepEqual(await levels(true), ['permanently', 'not-known', 'permanently', 'permanently']);
+  assert.deepEqual(await levels(false), ['permanently', 'not-known', 'permanently', 'only-through']);
+});
+
 test('a restored cluster has the secrets of its deleted source, and can record their removal', async () => {
   await put(FIRST, { server: 1 }, { state: 'DELETED', hsms: [] });
   await put(RESTORED, {});
@@ -136,4 +168,24 @@ test('this machine is recognised as that of the server or of the HSMs, and any o
   assert.equal(await locateThisMachine('localhost', '127.0.0.1'), 'server');
   assert.equal(await locateThisMachine('203.0.113.7', '127.0.0.2'), 'hsms');
   await assert.rejects(locateThisMachine('203.0.113.7', '203.0.113.8'), /--secrets-on elsewhere/);
+});
+
+test('secrets are reported while their only known copy is on a machine that a restore replaces', () => {
+  const isReported = (
+    secretsOn: SecretsHistory,
+    more: Partial<ClusterRecord> = {},
+    source: SecretsHistory = {},
+  ) => {
+    const cluster = { id: FIRST, state: 'ACTIVE', start: 'manual', secretsOn, ...more } as ClusterRecord;
+    return describeUncopiedSecrets(cluster, [cluster, { ...cluster, secretsOn: source }]) !== undefined;
+  };
+  assert.ok(isReported({ server: 1 }));
+  assert.ok(isReported({ hsms: 1 }));
+  assert.ok(isReported({ 'recovery-folder': 1, server: 2 }, { uncopiedSince: 2 }));
+  assert.ok(!isReported({}));
+  assert.ok(!isReported({ elsewhere: 1, server: 2 }));
+  assert.ok(!isReported({ server: 2, 'recovery-folder': 3 }, { uncopiedSince: 2 }));
+  assert.ok(!isReported({ server: 2 }, {}, { elsewhere: 1 }));
+  assert.ok(!isReported({ server: 1 }, { start: 'automatic' }));
+  assert.ok(!isReported({ server: 1 }, { state: 'DELETED' }));
 });

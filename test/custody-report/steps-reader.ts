@@ -159,10 +159,7 @@ class Reader {
         this.#lastTagCommand = /aws cloudhsmv2 tag-resource .*/.exec(await this.#own.run(command))?.[0] ?? '';
       },
     ],
-    [
-      /^Move the folder lockholm-secrets off/,
-      () => this.#own.run(`mv lockholm-secrets ${this.#values.REMOVABLE_DISK}; ${this.#lastTagCommand}`),
-    ],
+    [/^Disconnect that disk, keep a second copy/, () => this.#own.run(this.#lastTagCommand)],
     [/^Have three people each run age-keygen/, () => this.#createAgeKeys()],
     [
       /^Copy the new seal to that disk/,

@@ -16,6 +16,7 @@ const LONG_FILES = [
   'test/backup/nodes.system.test.ts',
   'test/backup/volume-host.system.test.ts',
   'test/cloudhsm/losses/last-copy.system.test.ts',
+  'test/cloudhsm/losses/lost-server.system.test.ts',
   'test/cloudhsm/losses/other-rows.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',

@@ -39,7 +39,7 @@ function CreateStoreDialog({ onClose }: DialogProps) {
         <div>
           The HSMs’ unlock code and password must be created on your own machine, because the server’s
           operator could read anything that enters this page. Enter a name to get the command. It creates two
-          HSMs and a key store, and writes the secrets to ~/lockholm-secrets.
+          HSMs and a key store, and says where it has saved the secrets.
         </div>
         <TextField
           label="Key store name"

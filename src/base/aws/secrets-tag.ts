@@ -10,7 +10,15 @@ export const secretsLocations = ['server', 'hsms', 'elsewhere'] as const;
 export type SecretsLocation = (typeof secretsLocations)[number];
 
 /**
- * A fourth value of the tag, for a cluster whose key exports need a quorum of administrators. It means
+ * The value for secrets in the server's recovery folder. Unlike `elsewhere`, it does not declare that the
+ * copies on the machines are gone.
+ */
+export const IN_RECOVERY_FOLDER = 'recovery-folder';
+export const secretsPlaces = [...secretsLocations, IN_RECOVERY_FOLDER] as const;
+export type SecretsPlace = (typeof secretsPlaces)[number];
+
+/**
+ * Another value of the tag, for a cluster whose key exports need a quorum of administrators. It means
  * `elsewhere`, and also that the cluster has a new unlock code, which only a separate person holds
  * (docs/reference/declared-facts.md, "HSM quorum authentication").
  */

@@ -76,7 +76,7 @@ export const unlockStep = (clusterId: string, { region, stores }: Surroundings) 
   stores.some((store) => store.CloudHsmClusterId === clusterId)
     ? {
         command: commandIn(region, 'key-store unlock', clusterId),
-        hint: 'If the key store’s secrets file is not in ~/lockholm-secrets, add --secrets FILE.',
+        hint: 'If you have moved the key store’s secrets file, add --secrets FILE.',
       }
     : {
         command: `lockholm hsm unlock --cluster-id ${quote(clusterId)}`,

@@ -185,7 +185,7 @@ export async function awaitServer(
 
 /**
  * Returns the commands that unlock the machine's HSMs, or the command that creates a key store if it has no
- * HSMs.
+ * HSMs. `flags` are added to the latter.
  */
 export function nextCommands(
   { Address, Clusters = [] }: model.HsmMachine,
@@ -196,7 +196,7 @@ export function nextCommands(
   const target = { profile, ...(!isOwnAddress(Address) && !isInstalledFolder(data) && { data }) };
   const unlocks = Clusters.filter(({ HsmIds }) => HsmIds.length > 0).map(
     ({ ClusterId, Region: region }) =>
-      `${commandLine({ ...target, region }, 'key-store', 'unlock', ClusterId, ...flags)}  # unlocks its HSMs`,
+      `${commandLine({ ...target, region }, 'key-store', 'unlock', ClusterId)}  # unlocks its HSMs`,
   );
   if (unlocks.length > 0) return unlocks;
   return [commandLine(target, 'key-store', 'create', 'my-store', ...flags)];

@@ -168,6 +168,7 @@ admin clock acknowledge --yes
 admin completion > ~/.local/share/bash-completion/completions/lockholm
 
 key-store create vault
+key-store create vault --secrets /media/usb
 key-store create home --proxy https://xks.example.com --proxy-file proxy.json
 key-store connect vault
 key-store disconnect vault

@@ -1,10 +1,16 @@
 /** The commands and advice for *promoting* a restored server, which puts it into production. */
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { PendingRestore } from '@lockholm/backup/restore';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { printable } from '@lockholm/base/text/printable';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
+import { readAsRestored } from '../installation/outdated-copy.ts';
+import { rootProfileOf } from '../setup/recovery-folder.ts';
 import { quoteForShell } from '../terminal/output.ts';
+import { secretsFileName } from '../terminal/secrets-file.ts';
 
 /**
  * Returns the shell commands that promote a restored server. If the server requires multi-party approval, the
@@ -54,17 +60,35 @@ export const PREDATES_THEFT =
 export function describeLockedKeyStores({
   HsmClusters,
   KeyStores,
+  SettingsFile,
 }: OperatorOutput<'GetStatus'>): readonly string[] {
+  const settings = SettingsFile ? readAsRestored(SettingsFile, SettingsFile) : undefined;
+  const folder = settings?.recoveryFolder ?? 'RECOVERY-FOLDER';
   const waiting = HsmClusters.filter(
     ({ ClusterId, Elsewhere, Start }) =>
       !Elsewhere && Start === 'manual' && KeyStores.some((store) => store.ClusterId === ClusterId),
   );
-  if (waiting.length === 0) return [];
+  const [ofOperator, ofOwners]: [string[], string[]] = [[], []];
+  for (const { ClusterId, AccountId, Region, HasSecretsInRecoveryFolder } of waiting) {
+    const file = join(folder, secretsFileName(ClusterId));
+    const secrets = HasSecretsInRecoveryFolder || existsSync(file) ? quoteForShell(file) : undefined;
+    const command = `  ${restoreCommand(ClusterId, Region)} --secrets ${secrets ?? 'FOLDER'}`;
+    if (secrets !== undefined && (AccountId === FIRST_ACCOUNT || AccountId === settings?.signInAccount))
+      ofOperator.push(`${command} --profile ${rootProfileOf(AccountId)}`);
+    else ofOwners.push(`${command}  # account ${AccountId}`);
+  }
+  const useCredentials = `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(join(folder, 'credentials'))}`;
+  const section = (lines: readonly string[], ...head: readonly string[]) =>
+    lines.length === 0 ? [] : [...head, ...lines];
   return [
-    'The owner of each key store runs this on this machine, with its own --profile and its secrets:',
-    ...waiting.map(
-      ({ ClusterId, AccountId, Region }) =>
-        `  ${restoreCommand(ClusterId, Region)} --secrets FOLDER  # account ${AccountId}`,
+    ...section(
+      ofOperator,
+      'To unlock your key stores, run this with the recovery folder connected:',
+      useCredentials,
+    ),
+    ...section(
+      ofOwners,
+      'The owner of each key store runs this on this machine, with its own --profile and its secrets:',
     ),
   ];
 }

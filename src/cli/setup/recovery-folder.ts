@@ -9,6 +9,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findUntrustedPart } from '@lockholm/base/files/trusted-path';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { COMPANY } from '@lockholm/platform/auth/accounts';
 import { kebabCase } from '@lockholm/settings/row';
 import type { Settings } from '@lockholm/settings/settings';
 import { settingRows } from '@lockholm/settings/table';
@@ -20,6 +22,9 @@ export const SEAL_COPY = 'seal';
 export const SETTINGS_COPY = DEFAULT_FILE;
 /** The name under which `init --restore --stolen` keeps the earlier credentials file. */
 export const STOLEN_CREDENTIALS = 'credentials.stolen';
+
+/** Returns the name of the root profile that `lockholm init` writes for one of the operator's accounts. */
+export const rootProfileOf = (account: string): string => (account === FIRST_ACCOUNT ? 'default' : COMPANY);
 
 /** The file in which `init --restore --stolen` saves when the theft was reported, in ISO 8601. */
 export const THEFT_TIME = 'theft-reported';

@@ -37,10 +37,12 @@ Files
   lockholm.yaml   The configuration, including the location of the backup.
 ${SEAL_FILES}  credentials     Root access keys, as profiles for the AWS CLI.
   ca.pem          The certificate of the server's own CA, if it has one.
+  cluster-*.txt   The secrets of your custom key stores. With the backup, they
+                  reveal every key in those HSMs.
   other files     Certificates, keys and passwords that the configuration names.
 
 The files of the settings "devices" and "xks-allow-list" are not copied here.
-Put them back before a restore. Custom key stores need their own secrets too.
+Put them back before a restore. Tenants keep the secrets of their key stores.
 
 If the server uses a key host, the seal belongs in the key host's recovery
 folder instead, and the restore has further steps. Read the guide first.

@@ -179,6 +179,7 @@ export function showWhatToKeep({ settings, recovery, rules, sealNeeds }: Plan): 
   const lines = [
     `Keep one thing: the recovery folder, ${recovery}. Put its disk in a safe.`,
     'It has the root access keys, the settings, and the keys and passwords that they name.',
+    'lockholm key-store create adds the secrets of your custom key stores to it.',
     hasSeal
       ? 'It also has the copy of the seal, without which no backup can be restored.'
       : 'The copy of the seal is in the key host’s own recovery folder, which must never reach this machine.',

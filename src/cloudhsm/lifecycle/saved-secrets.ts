@@ -3,7 +3,7 @@
  * cluster's secrets are stored. The custody report uses this history.
  */
 
-import { SECRETS_TAG, secretsLocations, WITH_HOLDER } from '@lockholm/base/aws/secrets-tag';
+import { SECRETS_TAG, secretsPlaces, WITH_HOLDER } from '@lockholm/base/aws/secrets-tag';
 import type { Tag } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { tagError } from '../errors.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
@@ -32,10 +32,10 @@ export function recordSecretsTag(
       );
     return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, holderSince: now } };
   }
-  const location = secretsLocations.find((each) => each === tag.Value);
+  const location = secretsPlaces.find((each) => each === tag.Value);
   if (location === undefined)
     throw tagError(
-      `The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_HOLDER].join(', ')}.`,
+      `The value of ${SECRETS_TAG} must be one of: ${[...secretsPlaces, WITH_HOLDER].join(', ')}.`,
     );
   return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetHolder(cluster)) };
 }

@@ -9,7 +9,7 @@
  * that lets an HSM with manual unlock decrypt its keys.
  */
 
-import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
+import type { SecretsPlace } from '@lockholm/base/aws/secrets-tag';
 import type { ClusterMode, Tag } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { AccountId, AccountRegion } from '@lockholm/base/ids';
 import { accountRegionPrefix } from '@lockholm/base/ids';
@@ -108,7 +108,7 @@ export interface Initialization {
  * records when the tag was last set to each location, in milliseconds since the epoch. Entries are never
  * removed, because copies of the secrets may remain in an earlier location.
  */
-export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
+export type SecretsHistory = Readonly<Partial<Record<SecretsPlace, number>>>;
 
 /** The quorum of administrators, as all active HSMs have reported it. */
 export interface ClusterQuorum {
@@ -174,6 +174,11 @@ export interface ClusterRecord extends AccountRegion {
   readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
+  /**
+   * When the operator last recorded secrets that are only on the server's machine, such as a new unlock code.
+   * Copies that were declared earlier do not count as having them.
+   */
+  readonly uncopiedSince?: number;
   /** Absent or null if the cluster has no quorum. */
   readonly quorum?: ClusterQuorum | null;
   readonly hsms: readonly HsmRecord[];

@@ -2,11 +2,13 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
+import type { OwnerFinding } from '@lockholm/platform/service/problems';
 import type { CloudHsm } from '../dependencies.ts';
 import { expiryOfCluster } from '../lifecycle/certificates.ts';
 import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
 import { hsmProblem } from '../lifecycle/hsm-problem.ts';
 import { compareHsms, findKeySource } from '../lifecycle/missing-keys.ts';
+import { describeUncopiedSecrets } from '../lifecycle/uncopied-secrets.ts';
 import { type ClusterRecord, membersOf } from '../model/cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
@@ -24,6 +26,8 @@ export interface HsmInventory {
    * repository.
    */
   readonly notBackedUp: readonly string[];
+  /** The clusters whose secrets a restore from the server's backup would lack. */
+  readonly uncopiedSecrets: readonly OwnerFinding[];
   /** The clusters whose HSMs lack a KMS key that can be recovered. */
   readonly lackingKeys: readonly string[];
   /** The clusters whose HSMs lack KMS keys that no backup and no related cluster has. */
@@ -57,7 +61,12 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
   await Promise.race([Promise.all(compared), delay(COMPARISON_MS, undefined, { ref: false })]);
   const having = (wanted: Lack) =>
     [...parts.lackingKeys].flatMap(([id, lack]) => (lack === wanted ? id : []));
+  const families = Map.groupBy(all, ({ family }) => family);
   return {
+    uncopiedSecrets: (images.repository === undefined ? [] : all).flatMap((cluster) => {
+      const detail = describeUncopiedSecrets(cluster, families.get(cluster.family) ?? []);
+      return detail === undefined ? [] : { account: cluster.account, detail };
+    }),
     lackingKeys: having('recoverable'),
     lostKeys: having('lost'),
     hsms: all.flatMap((cluster) =>

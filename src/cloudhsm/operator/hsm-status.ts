@@ -1,6 +1,7 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
 
 import { flag, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
+import { IN_RECOVERY_FOLDER } from '@lockholm/base/aws/secrets-tag';
 import { addressText } from '@lockholm/base/net/address';
 import { openStoreCommand, RENEW_COMMAND, restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { digestFallbackTexts } from '@lockholm/base/wire/digest-fallback';
@@ -54,8 +55,18 @@ const cluster = structure(
     UnerasedHsms: listOf(text),
     /** The unerased HSMs that were marked as lost. They are not erased even if their machine returns. */
     LostHsms: listOf(text),
+    /** Set if its secrets were saved in the recovery folder. */
+    HasSecretsInRecoveryFolder: flag,
   },
-  ['CertificateExpires', 'Device', 'NotSent', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
+  [
+    'CertificateExpires',
+    'HasSecretsInRecoveryFolder',
+    'Device',
+    'NotSent',
+    'HsmBackupId',
+    'HsmBackupCreated',
+    'Problem',
+  ],
 );
 const keyStore = structure(
   {
@@ -112,6 +123,7 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
   LostHsms: of.lost?.flatMap(({ id, markedLost }) => (markedLost === undefined ? [] : id)) ?? [],
+  ...(of.secretsOn?.[IN_RECOVERY_FOLDER] !== undefined && { HasSecretsInRecoveryFolder: true }),
 });
 
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {

@@ -10,7 +10,8 @@ import type { Clusters } from '../model/cluster-lookup.ts';
 /**
  * Records for the custody report that a cluster's unlock code (the secret that unlocks its HSMs) was saved on
  * the server's machine. The effect is that of setting the tag `lockholm:secrets-on` to `server`, but the tags
- * stay unchanged, because they belong to the tenant and its policies may depend on them.
+ * stay unchanged, because they belong to the tenant and its policies may depend on them. The secrets count as
+ * having no other copy, until the tag declares one.
  */
 export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
   operatorOperation({
@@ -25,7 +26,9 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
         throw new ServiceError('NotFoundException', `There is no HSM cluster ${ClusterId}.`);
       const change = recordSecretsTag([{ Key: SECRETS_TAG, Value: 'server' }], call.time, stored.value);
       call.record.resources.push(rootArn(stored.value.account));
-      await call.commit(putCluster(stored, change));
+      await call.commit(
+        putCluster(stored, { ...change, uncopiedSince: change.secretsOn?.server ?? call.time }),
+      );
       return {};
     },
   });

@@ -64,6 +64,8 @@ export interface Machine {
   readonly hasRecoveryFolder?: boolean;
   /** Whether the recovery folder, with the first account's root access key, may still be on the machine. */
   readonly hasRecoveryKey?: boolean;
+  /** Whether the recovery folder, with the secrets of any HSM clusters, may still be on the machine. */
+  readonly isRecoveryFolderConnected?: boolean;
   /** The other accounts whose root access keys `lockholm init` may have put in that folder. */
   readonly companyAccounts?: readonly string[];
   /** The company's own single sign-on settings. The steps after a theft must not remove them. */

@@ -10,12 +10,19 @@ import type { Settings } from '@lockholm/settings/settings';
  * Whether the account is the operator's own: one that is declared with `--self-hosted`, the company's account
  * from `lockholm init`, or the first account unless `--self-hosted no` has declared it to be a customer's.
  */
-export async function isOperatorAccount(rows: Rows, facts: Settings['facts'], id: string): Promise<boolean> {
+export function isOperatorAccountNamed(
+  facts: Settings['facts'],
+  id: string,
+  name: string | undefined,
+): boolean {
   if (id === FIRST_ACCOUNT) return !facts.some(({ fact }) => fact === 'hosted');
-  const name = (await rows.get(accountTable, id))?.value.name;
   const aliases = accountAliases(id, name);
   return (
     name === COMPANY ||
     facts.some(({ fact, about }) => fact === 'selfhosted' && aliases.includes(about.account ?? ''))
   );
 }
+
+/** Like `isOperatorAccountNamed`, but reads the account's name. */
+export const isOperatorAccount = async (rows: Rows, facts: Settings['facts'], id: string): Promise<boolean> =>
+  isOperatorAccountNamed(facts, id, (await rows.get(accountTable, id))?.value.name);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { ApiClient, ApiFailure } from '../../../src/cli/client/api-client.ts';
@@ -68,8 +69,11 @@ export class Site {
       await this.succeed(`lockholm init --as tenant-hsm-host --profile shop ${this.initFlags}`);
       await this.startHost();
     }
-    await this.succeed('lockholm key-store create vault');
+    await this.succeed('lockholm key-store create vault --secrets home/lockholm-secrets');
     this.clusterId = (await this.store()).CloudHsmClusterId ?? '';
+    // No loss affects that folder.
+    const TagList = [{ Key: SECRETS_TAG, Value: 'elsewhere' }];
+    await this.api.call(cloudhsm, 'TagResource', { ResourceId: this.clusterId, TagList });
   }
 
   path(...names: string[]): string {

@@ -117,7 +117,9 @@ const secretsFile = () => path('admin', 'lockholm-secrets', `${clusterId}.txt`);
 const savedSecrets = () => readSecretsFile(secretsFile()) ?? assert.fail();
 
 test('the command says what a quorum still lacks, and then how to keep the unlock code apart', async () => {
-  await run('lockholm key-store create vault\nlockholm key create papers --key-store vault --json');
+  await run(
+    'lockholm key-store create vault --secrets ~/lockholm-secrets\nlockholm key create papers --key-store vault --json',
+  );
   const { ClusterId = '', Hsms = [] } = await cluster();
   clusterId = ClusterId;
   await writeFile(path('customerCA.crt'), savedSecrets().trustAnchor ?? '');

@@ -64,7 +64,7 @@ async function addTenantMachine(): Promise<void> {
   await waitForSuccess('a connected machine', () =>
     run(`lockholm machine list --profile shop --json | grep '"Connected": true'`),
   );
-  await run(`lockholm key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop
+  await run(`lockholm key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop --secrets lockholm-secrets
     lockholm key create payroll --key-store safe --profile shop`);
 }
 

@@ -1,10 +1,12 @@
 /** The installations whose machines the platform tests destroy, and what their tenant stores. */
+
 import assert from 'node:assert/strict';
 import type { Disk } from '../../support/disks.ts';
 import type { Run } from '../../support/documents.ts';
 import type { Machine, Network } from '../../support/machines.ts';
 import { waitFor } from '../../support/polling.ts';
 import { Host } from './hosts.ts';
+import { TAG_SECRETS_ELSEWHERE } from './secrets.ts';
 
 const RECOVERY = '/media/safe/lockholm';
 const TENANT_FILES = ['.aws', '/srv/ca.pem'];
@@ -122,8 +124,9 @@ export class SingleServer extends Site {
       lockholm custodians run /etc/lockholm/custodians.json`);
     await this.giveProfile(`${RECOVERY}/ca.pem`);
     await this.tenant.copyTo(this.server, ...TENANT_FILES);
-    await this.server.run('lockholm key-store create vault --profile shop');
+    await this.server.run('lockholm key-store create vault --profile shop --secrets lockholm-secrets');
     await this.server.copyTo(this.tenant, 'lockholm-secrets');
+    await this.tenant.run(TAG_SECRETS_ELSEWHERE);
   }
 
   async #startServer(): Promise<void> {
@@ -175,7 +178,8 @@ export class WithKeyHost extends Site {
     // The machines share the clock of the host, which may not be synchronised.
     await server.run('lockholm doctor --accept clock');
     await this.giveProfile(`${RECOVERY}/ca.pem`);
-    await server.run('lockholm key-store create vault --profile shop');
+    await server.run('lockholm key-store create vault --profile shop --secrets lockholm-secrets');
+    await this.tenant.run(TAG_SECRETS_ELSEWHERE);
   }
 
   /** Gives the user of the tenant's host its profile, and these files of the tenant's home folder. */
@@ -190,9 +194,10 @@ export class WithKeyHost extends Site {
     await this.equipTenantHost();
     await this.tenantHost.setUp([]);
     this.store = 'own';
-    await this.tenantHost.run('lockholm key-store create own --profile shop');
+    await this.tenantHost.run('lockholm key-store create own --profile shop --secrets lockholm-secrets');
     const input = await this.tenantHost.run('tar -c lockholm-secrets | base64');
     await this.tenant.run('base64 --decode | tar -x --no-same-owner', { input });
+    await this.tenant.run(TAG_SECRETS_ELSEWHERE);
   }
 }
 

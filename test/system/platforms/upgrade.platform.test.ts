@@ -3,6 +3,7 @@
  * clone. The server has a key host, and a key store in a hardware HSM. A second key store is on the tenant's
  * HSM host. The tests run in their order.
  */
+
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, type TestContext, test } from 'node:test';
@@ -15,6 +16,7 @@ import { PREVIOUS_VERSION, previousPackage } from '../../support/previous-releas
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 import { logIn } from './hosts.ts';
+import { TAG_SECRETS_ELSEWHERE } from './secrets.ts';
 
 await requireMachines();
 await requirePrograms('dpkg-deb', 'softhsm2-util');
@@ -255,6 +257,7 @@ test('the upgrade of the tenant’s HSM host loses nothing, and its key store ta
 });
 
 test('doctor finds no problem on any machine', async () => {
+  await tenant.run(TAG_SECRETS_ELSEWHERE);
   await server.run('lockholm backup drill');
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);

@@ -78,7 +78,7 @@ export class Tenant {
     this.#profile = await loadProfile({ data: machine.folder, profile: name }, this.#profileFiles);
     await this.#setUpHost();
     await this.startHost();
-    await this.run('key-store create vault');
+    await this.run('key-store create vault --secrets lockholm-secrets');
     this.reconnect();
   }
 

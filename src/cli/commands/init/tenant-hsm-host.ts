@@ -26,10 +26,11 @@ import {
   type Registered,
   registerMachine,
 } from '../../enrollment/tenant-host.ts';
-import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
 import { whileRunning } from '../../setup/child-commands.ts';
 import type { SetUp } from '../../setup/host/plan.ts';
 import { type HostPlan, keyFileOf } from '../../setup/host/plan.ts';
+import { findRecoveryFolderFault } from '../../setup/recovery-disk.ts';
 import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
@@ -100,8 +101,9 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
         : assertDefined(await describeRegistered(api, own.MachineId), 'machine');
       for (const text of [await replacement?.restore(), ...custodyNotes(machine, options)])
         if (text) print(`\n${text}`);
-      const secrets = recovery === defaultSecretsFolder() ? [] : ['--secrets', recovery];
-      return replacement === undefined ? nextCommands(machine, options, secrets) : [];
+      if (replacement !== undefined) return [];
+      const fault = findRecoveryFolderFault({ file: layout.settings, settings, recoveryFolder: recovery });
+      return nextCommands(machine, options, fault === undefined ? [] : ['--secrets', 'REMOVABLE-DISK']);
     },
     notes: [
       `Keep two copies of ${quoteForShell(recovery)} away from this machine, and renew them after each new key store.`,

@@ -5,19 +5,18 @@
  */
 
 import { existsSync } from 'node:fs';
-import { access, constants, rm } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { rm } from 'node:fs/promises';
 import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { addTaskOptions, showStep, withTaskLock } from '../../client/task.ts';
-import { adminSessions, describeCluster } from '../../hsm-client/cluster.ts';
+import { type AsAdmin, adminSessions, describeCluster } from '../../hsm-client/cluster.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { randomPassword } from '../../hsm-client/random-password.ts';
 import { readAnchor } from '../../hsm-client/selection.ts';
-import { createPrivateFolder, writeState } from '../../installation/user-state.ts';
+import { writeState } from '../../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { finishTask } from '../custody/task-result.ts';
@@ -27,6 +26,7 @@ import { addProxyOptions, createExternal } from './external.ts';
 import { requireReachableHsms } from './machine-options.ts';
 import { findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
 import { addClusterOptions, type ClusterOptions } from './options.ts';
+import { findServerKeeping, prepareSecretsFolder } from './secrets-folder.ts';
 import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
 export function registerCreate(keyStore: Command): void {
@@ -53,10 +53,8 @@ export function registerCreate(keyStore: Command): void {
       options.device === undefined
         ? ''
         : `\n\nIts keys are only in the hardware HSM ${options.device}. No backup of Lockholm has them: back up the hardware HSM with its vendor’s tools.`;
-    await finishTask(
-      options,
-      storeResult(store, next + device + secretsText(await readClusterProfile(store.CloudHsmClusterId), api)),
-    );
+    const secrets = await secretsText(await readClusterProfile(store.CloudHsmClusterId), api, options.data);
+    await finishTask(options, storeResult(store, next + device + secrets));
   });
 }
 
@@ -74,56 +72,71 @@ async function createStore(
   if (found !== undefined && options.device !== undefined)
     requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);
   if (found !== undefined && !existsSync(unfinished)) return found;
-  if (found === undefined) await requireReachableHsms(api, options);
-  if (found === undefined && options.secrets !== undefined) await requireWritableFolder(options.secrets);
-  // Read the PIN now, so that a missing PIN fails before anything is created.
-  const pin =
-    found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
-  const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
-  if (found === undefined)
-    recordChange(
-      `The cluster ${clusterId}`,
-      'exists, with any HSMs created above, but has no key store yet. Run the command again to continue.',
-    );
-  const asAdmin = adminSessions(api, name, clusterId, options);
-  if (found === undefined) {
-    await writeState(unfinished, {});
-    await setUpCluster({ api, name, clusterId, options, asAdmin }, pin);
-    showStep('Creating the key store');
-    // Use a dummy password, because connecting sets the real password. Changing the password of KMS's HSM
-    // user (`kmsuser`) before KMS accepts the cluster could lock out another key store.
-    await api.call(kms, 'CreateCustomKeyStore', {
-      CustomKeyStoreName: name,
-      CloudHsmClusterId: clusterId,
-      TrustAnchorCertificate: await readAnchor(anchorPath(clusterId)),
-      KeyStorePassword: randomPassword(),
-    });
-    recordChange(`The cluster ${clusterId}`, 'is active.');
-  }
+  const asAdmin =
+    found === undefined
+      ? await createDisconnectedStore(api, name, options, unfinished)
+      : adminSessions(api, name, found.CloudHsmClusterId, options);
   recordChange(`The key store ${name}`, 'exists, but is not connected. Run the command again to continue.');
   const store = await connectStore(api, name, asAdmin);
   await rm(unfinished, { force: true });
   return store;
 }
 
-async function requireWritableFolder(folder: string): Promise<void> {
-  await createPrivateFolder(resolve(folder));
-  await access(folder, constants.W_OK);
+/** Sets up a cluster, and creates the key store on it. Returns the way to log in to its HSMs. */
+async function createDisconnectedStore(
+  api: ApiClient,
+  name: string,
+  options: ClusterOptions,
+  unfinished: string,
+): Promise<AsAdmin> {
+  await requireReachableHsms(api, options);
+  // Settle the folder and the PIN now, so that the lack of either fails before anything is created.
+  const folder = await prepareSecretsFolder(api, options);
+  const pin = options.device === undefined ? undefined : await readPin(options.pinFile);
+  const clusterId = await findOrCreateCluster(api, name, options.device);
+  recordChange(
+    `The cluster ${clusterId}`,
+    'exists, with any HSMs created above, but has no key store yet. Run the command again to continue.',
+  );
+  const asAdmin = adminSessions(api, name, clusterId, options);
+  await writeState(unfinished, {});
+  await setUpCluster({ api, name, clusterId, options, asAdmin, folder }, pin);
+  showStep('Creating the key store');
+  // Use a dummy password, because connecting sets the real password. Changing the password of KMS's HSM user
+  // (`kmsuser`) before KMS accepts the cluster could lock out another key store.
+  await api.call(kms, 'CreateCustomKeyStore', {
+    CustomKeyStoreName: name,
+    CloudHsmClusterId: clusterId,
+    TrustAnchorCertificate: await readAnchor(anchorPath(clusterId)),
+    KeyStorePassword: randomPassword(),
+  });
+  recordChange(`The cluster ${clusterId}`, 'is active.');
+  return asAdmin;
 }
 
-function secretsText(profile: ClusterProfile | undefined, { region, target }: ApiClient): string {
+async function secretsText(
+  profile: ClusterProfile | undefined,
+  api: ApiClient,
+  data: string,
+): Promise<string> {
   if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
+  const { region, target } = api;
+  const name = profile.keyStore ?? profile.clusterId;
   const files = new Set([profile.unlockCodeFile, profile.passwordFile]);
+  const advice = (await findServerKeeping(profile.unlockCodeFile, api, data))
+    ? `That is the recovery folder. From now on, that folder and the backup reveal every key in these HSMs, so keep them apart.
+The folder belongs in a safe. Keep a separate copy of the file, for example in a password manager, to unlock the HSMs after reboots.`
+    : `Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here, or disconnect their disk:
+commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
+Once they are off this machine, record that for lockholm doctor and the custody report:
+  ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}`;
   return `
 
 Its secrets are in ${[...files].join(' and ')}.
 They unlock the HSMs after every restart, and decrypt their backups. If you lose them, you lose all keys of the store.
-Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here:
-commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
+${advice}
 To check that a copy opens the store's backup:
-  ${commandLine(target, 'key-store', 'drill', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
-Once they are deleted here, record that for the custody report:
-  ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}
+  ${commandLine(target, 'key-store', 'drill', name, '--secrets', 'COPY')}
 After a restart of the HSMs:
-  ${commandLine(target, 'key-store', 'unlock', profile.keyStore ?? profile.clusterId)}`;
+  ${commandLine(target, 'key-store', 'unlock', name)}`;
 }

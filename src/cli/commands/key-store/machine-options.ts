@@ -5,6 +5,7 @@
 
 import { secretsLocations } from '@lockholm/base/aws/secrets-tag';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
+import type { OutputOf } from '@lockholm/base/aws/shapes/operation-model';
 import { Option } from 'commander';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -32,6 +33,12 @@ export const addMachineOptions = optionGroup((command) =>
 
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
 
+/** The response of ListHsmMachines, or undefined if the caller may not call that. */
+export type MachineListing = OutputOf<typeof model, 'ListHsmMachines'> | undefined;
+
+export const listHsmMachines = (api: Pick<ApiClient, 'call'>): Promise<MachineListing> =>
+  api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
+
 /**
  * Rejects with a Failure if this machine could not reach a new cluster's HSMs. The server's own HSMs listen
  * only on loopback addresses.
@@ -41,8 +48,7 @@ export async function requireReachableHsms(
   { secretsOn }: MachineOptions,
 ): Promise<void> {
   if (secretsOn === 'server' || (await isLocal(api.endpoint.hostname))) return;
-  const listed = await api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
-  if (listed?.UsesServerHsms)
+  if ((await listHsmMachines(api))?.UsesServerHsms)
     throw new Failure(
       `The HSMs of ${api.endpoint.hostname} can be reached only from that machine, so nothing was created.\n` +
         'Ask its operator for an HSM host (docs/deployment/hosts.md), or keep the HSMs here. Run this, and try again:\n' +

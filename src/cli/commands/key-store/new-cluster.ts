@@ -9,12 +9,10 @@
 
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
-import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
-import { identitiesIn } from '@lockholm/base/crypto/age';
-import { readFileIfExists, syncFolder } from '@lockholm/base/files/durable-file';
+import { syncFolder } from '@lockholm/base/files/durable-file';
 import { assertDefined } from '@lockholm/base/ids';
 import { addressText } from '@lockholm/base/net/address';
 import { certifyCluster } from '@lockholm/keys/hsm/client/one-time-ca';
@@ -42,7 +40,7 @@ import {
 import { withAnyHsm } from '../../hsm-client/connect.ts';
 import { credentials, login } from '../../hsm-client/login.ts';
 import { randomPassword } from '../../hsm-client/random-password.ts';
-import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { defaultSecretsFolder, RECOVERY_KEY_FILE, readRecoveryKey } from '../../hsm-client/recovery-key.ts';
 import { parseAddress, readAnchor } from '../../hsm-client/selection.ts';
 import { writePrivateFile } from '../../installation/user-state.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -52,7 +50,8 @@ import { formatSecrets, readSecretsFile, secretsFileName } from '../../terminal/
 import { sendPin } from '../hsm/device/login.ts';
 import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 import type { ClusterOptions } from './options.ts';
-import { locateThisMachine } from './secrets-location.ts';
+import { findServerKeeping, recordRecoveryFolder, type SecretsFolder } from './secrets-folder.ts';
+import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 
 export interface Setup {
   readonly api: ApiClient;
@@ -60,6 +59,7 @@ export interface Setup {
   readonly clusterId: string;
   readonly options: ClusterOptions;
   readonly asAdmin: AsAdmin;
+  readonly folder: SecretsFolder;
 }
 
 /** The cluster tag whose value is the name of the key store that the cluster was created for. */
@@ -160,29 +160,30 @@ async function initialize(setup: Setup, cluster: cloudhsm.Cluster): Promise<void
 const certificatePath = (clusterId: string): string =>
   join(dirname(anchorPath(clusterId)), 'customerHsmCertificate.crt');
 
-async function createProfile(
-  { api, name, clusterId, options }: Setup,
-  { Hsms = [], Certificates }: cloudhsm.Cluster,
-): Promise<void> {
-  const { hsmsOn: host, secrets = defaultSecretsFolder() } = options;
+async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm.Cluster): Promise<void> {
+  const {
+    api,
+    name,
+    clusterId,
+    options: { hsmsOn: host },
+    folder,
+  } = setup;
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
-  const file = resolve(secrets, secretsFileName(clusterId));
+  const file = join(folder.path, secretsFileName(clusterId));
   // Existing secrets may be overwritten only after an interrupted run, which leaves a trust anchor but no
   // unlock code.
   const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(file);
   if (existsSync(file) && !isInterrupted)
-    throw new Failure(`${resolve(secrets)} has secrets of it, so ${clusterId} is not a new cluster.`);
+    throw new Failure(`${folder.path} has secrets of it, so ${clusterId} is not a new cluster.`);
   const { anchor, certificate } = certifyCluster(
     clusterId,
     assertDefined(Certificates?.ClusterCsr, 'signing request'),
   );
   // Tag the cluster with the location of the secrets before writing them, so that an interruption cannot
   // leave secrets that the custody report omits.
-  const Value =
-    options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
-  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  await recordLocation(setup, parseAddress(hsms[0] ?? '').host);
   await writePrivateFile(anchorPath(clusterId), anchor);
-  const recoveryKey = await findRecoveryKey(secrets);
+  const recoveryKey = await findRecoveryKey(folder);
   const password = randomPassword();
   await writePrivateFile(
     file,
@@ -202,15 +203,24 @@ async function createProfile(
   });
 }
 
+async function recordLocation({ api, clusterId, options, folder }: Setup, hsm: string): Promise<void> {
+  const server = await findServerKeeping(folder.path, api, options.data);
+  if (server !== undefined) return recordRecoveryFolder(api, clusterId, server);
+  const machine = options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, hsm));
+  // The recovery folder of a tenant's host counts as a copy elsewhere, and also as being on that machine until
+  // the tenant has disconnected it.
+  if (folder.outlastsHost) await tagSecrets(api, clusterId, 'elsewhere');
+  await tagSecrets(api, clusterId, machine);
+}
+
 /**
  * Returns the key that decrypts the backups of this machine's HSMs (its recovery key), if there is one. With
  * that key, the secrets file has everything that a restore needs.
  */
-async function findRecoveryKey(secrets: string): Promise<string | undefined> {
-  const text =
-    (await readFileIfExists(join(secrets, RECOVERY_KEY_FILE))) ??
-    (await readFileIfExists(join(defaultSecretsFolder(), RECOVERY_KEY_FILE)));
-  return identitiesIn(text ?? '')[0];
+async function findRecoveryKey({ path, hostsFolder }: SecretsFolder): Promise<string | undefined> {
+  const folders = [hostsFolder ?? path, path, defaultSecretsFolder()];
+  const file = folders.map((folder) => join(folder, RECOVERY_KEY_FILE)).find(existsSync);
+  return file && (await readRecoveryKey(file)).identity;
 }
 
 /** Whether the file has an unlock code. Any file other than a secrets file counts as the code alone. */

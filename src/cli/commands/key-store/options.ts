@@ -22,7 +22,7 @@ export const addClusterOptions = optionGroup((command) =>
   addMachineOptions(
     command.option(
       '--secrets <folder>',
-      'where to write the key store’s secrets file (default: ~/lockholm-secrets)',
+      'where to write the key store’s secrets file (default: the recovery folder; on a machine that no restore replaces, ~/lockholm-secrets)',
       parsePath,
     ),
   )

@@ -37,7 +37,8 @@ import type { MachineOptions } from './machine-options.ts';
 import { giveUpText, isInBackup, lackText, withoutFileText } from './missing-keys.ts';
 import type { OpenedBackup } from './open-backup.ts';
 import { isUnreachable, type Progress, type RestorePlan, readReport, taskOf } from './restore-plan.ts';
-import { locateThisMachine } from './secrets-location.ts';
+import { findServerKeeping, recordRecoveryFolder } from './secrets-folder.ts';
+import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 import { findStoreOf, requireStore } from './store.ts';
 
 export type RestoreOptions = TaskOptions &
@@ -224,13 +225,19 @@ async function restoreFirstHsm(
 }
 
 /**
- * Tags the cluster for the custody report if the secrets are on the server's or the HSMs' machine. Returns
- * the lines that tell the user how to reset the tag.
+ * Tags the cluster for the custody report if the secrets are in the recovery folder, or on the server's or
+ * the HSMs' machine. Returns the lines that tell the user how to reset the tag.
  */
 async function recordSecrets(
   { api, clusterId, secrets }: RestorePlan,
   options: RestoreOptions,
 ): Promise<readonly string[]> {
+  const file = secrets.unlockCodeFile ?? secrets.passwordFile;
+  const server = file === undefined ? undefined : await findServerKeeping(file, api, options.data);
+  if (server !== undefined) {
+    await recordRecoveryFolder(api, clusterId, server);
+    return [];
+  }
   const { Hsms = [], TagList = [] } = await describeCluster(api, clusterId);
   // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
   // the tag records are gone.
@@ -242,7 +249,7 @@ async function recordSecrets(
       secretsText(api, clusterId, 'that machine'),
     ];
   }
-  if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return [];
+  if (file === undefined) return [];
   const locations = await Promise.all(
     Hsms.map((hsm) =>
       locateThisMachine(api.endpoint.hostname, reportedAddress(hsm).host).catch(() => undefined),
@@ -250,7 +257,7 @@ async function recordSecrets(
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
   if (Value === undefined) return [];
-  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  await tagSecrets(api, clusterId, Value);
   return [secretsText(api, clusterId, 'this machine')];
 }
 

@@ -15,7 +15,7 @@ import { isDeadHsm } from '@lockholm/base/aws/usability';
 import type { Command } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
-import { addTaskOptions, ignoreError } from '../../client/task.ts';
+import { addTaskOptions } from '../../client/task.ts';
 import { describeCluster, hsmText, trustedAddress } from '../../hsm-client/cluster.ts';
 import { readClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
@@ -26,7 +26,7 @@ import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { readSecretsFile } from '../../terminal/secrets-file.ts';
 import { unlockHsms } from './activate-hsms.ts';
-import { addMachineOptions } from './machine-options.ts';
+import { addMachineOptions, listHsmMachines } from './machine-options.ts';
 import { backupsText, giveUpText, lackText, requireNoRelatedKeys } from './missing-keys.ts';
 import { isIssuedBy } from './open-backup.ts';
 import { USER_HELP } from './options.ts';
@@ -194,15 +194,16 @@ function requireNoChoice(
  * Rejects with a Failure unless the server can supply the backup. Only the owner of a tenant's HSM host can
  * read its images, and `init --restore` puts them on that host or on its replacement.
  */
-async function requireBackupOnServer({ api, clusterId, report }: Diagnosis, options: Options): Promise<void> {
+async function requireBackupOnServer(diagnosis: Diagnosis, options: Options): Promise<void> {
+  const { api, clusterId, report } = diagnosis;
   const target = report?.Image?.Target;
   if (target === 'server' || target === 'machine') return;
-  const listed = await api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
+  const listed = await listHsmMachines(api);
   const isOwn = listed?.Machines.some(({ Clusters }) =>
     Clusters?.some((each) => each.ClusterId === clusterId),
   );
   if (!isOwn && target !== 'recovery-key' && target !== 'folder') return;
-  const secrets = options.secrets ?? defaultSecretsFolder();
+  const secrets = options.secrets ?? diagnosis.secrets.unlockCodeFile ?? defaultSecretsFolder();
   const folder = readSecretsFile(secrets) ? dirname(secrets) : secrets;
   const { AWS_PROFILE = 'default' } = process.env;
   const words = ['init', '--as', 'tenant-hsm-host', '--restore', folder];

@@ -1,11 +1,13 @@
 /**
- * Detects whether a key store's secrets are written on the server's or the HSMs' machine, for the custody
- * report.
+ * Detects whether a key store's secrets are written on the server's or the HSMs' machine, and records that
+ * for the custody report.
  */
 
 import { lookup } from 'node:dns/promises';
-import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
+import { SECRETS_TAG, type SecretsLocation, type SecretsPlace } from '@lockholm/base/aws/secrets-tag';
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
+import type { ApiClient } from '../../client/api-client.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 
 /**
@@ -21,6 +23,11 @@ export async function locateThisMachine(server: string, hsm: string): Promise<Se
       '--secrets-on server, --secrets-on hsms or, if this machine runs neither, --secrets-on elsewhere.',
     EXIT_USAGE,
   );
+}
+
+/** Declares where the cluster's secrets are. */
+export async function tagSecrets(api: ApiClient, clusterId: string, Value: SecretsPlace): Promise<void> {
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
 }
 
 export async function isLocal(host: string): Promise<boolean> {

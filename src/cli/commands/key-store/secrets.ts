@@ -22,6 +22,7 @@ import {
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readSecret } from '../../terminal/secret-input.ts';
 import { readSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
+import { findInstallations } from './secrets-folder.ts';
 
 export interface ClusterSecrets {
   /** The administrator whose password this is. */
@@ -50,7 +51,7 @@ export interface ClusterSecrets {
 }
 
 export const SECRETS_HELP =
-  'the key store’s secrets file, or a folder that contains it (default: ~/lockholm-secrets)';
+  'the key store’s secrets file, or a folder that contains it (default: where it was last found, the recovery folder, or ~/lockholm-secrets)';
 
 const RESTORED_CLUSTER_ADVICE =
   'If you created that cluster from a backup, see docs/reference/hsm.md#the-secrets-file-of-a-restored-cluster';
@@ -86,15 +87,24 @@ export const hasSecretsOf = async (given: string, clusterId: string): Promise<bo
 export async function findClusterSecrets(
   clusterId: string,
   name: string,
-  { secrets: given, user }: { readonly secrets?: string | undefined; readonly user?: string | undefined },
+  {
+    secrets: given,
+    user,
+    data,
+  }: { readonly secrets?: string | undefined; readonly user?: string | undefined; readonly data: string },
 ): Promise<ClusterSecrets> {
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
   const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
-  const place = given ?? usual ?? defaultSecretsFolder();
+  const place = given ?? usual ?? findInRecoveryFolder(clusterId, data) ?? defaultSecretsFolder();
   const own = await findFile(place, clusterId);
   const file = own ?? (name === clusterId ? await acceptSourceFile(place, clusterId) : undefined);
   return readSecretsIn(place, file, clusterId, { user, mayPrompt: given === undefined });
 }
+
+const findInRecoveryFolder = (clusterId: string, data: string): string | undefined =>
+  findInstallations(data)
+    .map(({ recoveryFolder }) => join(recoveryFolder, secretsFileName(clusterId)))
+    .find(existsSync);
 
 /**
  * Returns `path` if it is a secrets file, which the user has chosen although it names another cluster.

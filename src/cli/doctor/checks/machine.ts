@@ -4,6 +4,7 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { messageOf } from '@lockholm/base/errors';
 import { isInMemory } from '@lockholm/base/files/disks';
@@ -16,7 +17,7 @@ import { findFolderUser } from '@lockholm/server/supervisor/claim-folder';
 import { refuseDevelopmentHost } from '@lockholm/server/supervisor/development-host';
 import { ApiClient } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
-import { commandLine } from '../../client/command-line.ts';
+import { commandLine, withTarget } from '../../client/command-line.ts';
 import { callKeyHost, describeMachine } from '../../client/key-host-client.ts';
 import { describeSeal, sealAdvice } from '../../client/seal-state.ts';
 import { declareOwnMachine } from '../../enrollment/tenant-host.ts';
@@ -163,6 +164,11 @@ const account: Check = async (doctorContext) => {
           'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own, and stands on your own premises:',
           declareOwnMachine(own.MachineId, profile),
         ),
+      ...(own.Clusters ?? []).map(
+        ({ ClusterId, Region: region, SecretsProblem }) =>
+          SecretsProblem !== undefined &&
+          fault(SecretsProblem, withTarget(secretsTagCommand(ClusterId, 'elsewhere', region), { profile })),
+      ),
       ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),
     );
   } catch (error) {

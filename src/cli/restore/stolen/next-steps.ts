@@ -7,13 +7,13 @@ import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { loginLine } from '@lockholm/operator/tls/login-line';
 import { describeSecuring } from '../../client/recovery-steps.ts';
 import type { Layout } from '../../installation/layout.ts';
+import { rootProfileOf } from '../../setup/recovery-folder.ts';
 import { hasSystemd, showSharedDisks, startCommand } from '../../setup/summary.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
 import { describeLockedKeyStores } from '../promotion.ts';
 import type { Progress } from '../stolen-progress.ts';
-import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 
 /** Returns a shell command that starts the server, and waits until it is ready. */

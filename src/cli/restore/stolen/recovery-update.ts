@@ -17,6 +17,7 @@ import { credentialsIn, parseSection } from '@lockholm/platform/bucket/aws-files
 import { callOperator } from '../../client/operator-client.ts';
 import {
   recoveryFiles,
+  rootProfileOf,
   SEAL_COPY,
   SETTINGS_COPY,
   STOLEN_CREDENTIALS,
@@ -70,11 +71,6 @@ export async function saveSettings({ recovery, layout, settings }: RestorePlan):
       PRIVATE,
     );
 }
-
-/**
- * Returns the name of the root profile that `lockholm init` writes for one of the operator's own accounts.
- */
-export const rootProfileOf = (account: string): string => (account === FIRST_ACCOUNT ? 'default' : COMPANY);
 
 /**
  * Replaces the credentials file with one that has a new root access key for each of `accounts`. The seal MUST

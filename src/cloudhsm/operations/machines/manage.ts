@@ -16,6 +16,7 @@ import { operationsOf } from '@lockholm/platform/service/operation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm } from '../../dependencies.ts';
 import { markHsmsLost } from '../../lifecycle/mark-lost.ts';
+import { describeUncopiedSecrets } from '../../lifecycle/uncopied-secrets.ts';
 import type { MachineConnections } from '../../machines/connections.ts';
 import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../../model/cluster.ts';
 import { hsmLimitTable } from '../../model/cluster-lookup.ts';
@@ -137,6 +138,13 @@ export const listHsmMachines = operation('ListHsmMachines', {
     const clusters: ClusterRecord[] = [];
     for await (const { value: cluster } of cloudHsm.clusters.everywhere(`${account}/`))
       if (machines.some(({ value }) => clusterOn(value.id, cluster).length > 0)) clusters.push(cluster);
+    const secretsProblemOf = (cluster: ClusterRecord) => {
+      const SecretsProblem = describeUncopiedSecrets(
+        cluster,
+        clusters.filter(({ family }) => family === cluster.family),
+      );
+      return SecretsProblem !== undefined && { SecretsProblem };
+    };
     const Machines = machines.map(({ id, value }) => {
       const client = cloudHsm.machines.clientOf(id);
       return {
@@ -151,11 +159,17 @@ export const listHsmMachines = operation('ListHsmMachines', {
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
         ...(value.markedLost !== undefined && { MarkedLost: value.markedLost }),
-        Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
+        Clusters: clusters.flatMap((cluster) =>
+          clusterOn(value.id, cluster).map((shown) => ({ ...shown, ...secretsProblemOf(cluster) })),
+        ),
       };
     });
-    const { host } = cloudHsm;
-    return { Machines, UsesServerHsms: host.local !== undefined && host.usableBy(account).length === 0 };
+    const { host, images } = cloudHsm;
+    return {
+      Machines,
+      UsesServerHsms: host.local !== undefined && host.usableBy(account).length === 0,
+      HasBackup: images.repository !== undefined,
+    };
   },
 });
 

@@ -66,7 +66,8 @@ export function hsmExposures(
     wasUnderSeal ||
     mode === 'automatic' ||
     backups.some(({ sealOpens }) => sealOpens) ||
-    savedSecrets.length > 0;
+    savedSecrets.length > 0 ||
+    cluster.inRecoveryFolderSince !== undefined;
   const isUnderServersSeal = wasUnderSeal && open.machines.some((names) => names.includes(machine.host));
   const filesPeriod = untilBackupsExpire(periodOf(open.from, to, entry), withImages);
   const fileReaders = (period: AccessPeriod) => [...atMachines('disks')(period), ...backupReaders(period)];
@@ -110,13 +111,17 @@ const hasAutoUnlockImages = (
     (id) => hsmImages[id] || remoteImages.some((each) => each.clusterId === id && each.hostOpens),
   );
 
-/** Returns the `ever` facts of the unlock code and the password, if they were saved on a machine. */
+/**
+ * Returns the `ever` facts of the unlock code and the password, if they were saved on a machine. The server
+ * cannot tell when the recovery folder was connected, so that counts as a period without an end.
+ */
 export function savedSecretsExposures(
   { accessPeriods, machine }: ExposureContext,
-  { id, savedSecrets = [] }: HsmCluster,
+  { id, savedSecrets = [], inRecoveryFolderSince: since }: HsmCluster,
   hostOf: (host: string | undefined) => string,
 ): readonly Fact[] {
-  return savedSecrets.flatMap(({ host, from, to }) => {
+  const inFolder = since === undefined ? [] : [{ host: undefined, from: since, to: undefined }];
+  return [...savedSecrets, ...inFolder].flatMap(({ host, from, to }) => {
     const readers = (period: AccessPeriod) => accessToHsmHost(period, [hostOf(host)], machine.host).disks;
     return [unlockName(id), administratorName(id)]
       .flatMap((secret) => exposures(secret, [periodOf(from, to, id)], accessPeriods, readers))

@@ -24,6 +24,7 @@ import {
   hsmName,
   hsmStoreName,
   OWN_MACHINE,
+  RECOVERY_FOLDER,
   recoveryKeyName,
   SEAL,
   SECRETS_COPY,
@@ -34,7 +35,7 @@ import {
   unlockName,
 } from '@lockholm/custody-rules/names';
 import { KEPT_COPY } from '@lockholm/custody-rules/server-vocabulary';
-import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from '../../sources/index.ts';
+import type { HsmBackup, HsmCluster, HsmMember } from '../../sources/index.ts';
 import type { ClusterWithMaterial } from '../shared/holdings.ts';
 import { claimsOf, kmsUser } from '../shared/holdings.ts';
 import type { ExposureContext } from '../shared/material-exposures.ts';
@@ -83,7 +84,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context.callers, holding.material, sharing)),
     ...factsOfDevice(context, holding),
     ...(isHardware(context, holding) ? [] : hsmExposures(context, holding)),
-    ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
+    ...placesOfSecrets(context, cluster).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
     ...secretExposures,
   ];
 }
@@ -143,18 +144,39 @@ function factsOfDevice(
   return deviceFacts(context, { device, host, key: key.nameInFacts, material: material.id });
 }
 
+/** A place on a machine that has a cluster's secrets. Unless `isThere`, it stands for a reader's own copy. */
+interface SecretsPlace {
+  readonly place: string;
+  readonly host: string;
+  readonly isThere: boolean;
+}
+
 /**
- * Returns the facts about an unlock code and password that were saved on a machine. Removing the files
- * protects only against a later theft, because the machine's administrators may have copied them.
+ * Returns the places of an unlock code and password that were saved on a machine, or in the server's recovery
+ * folder. Removing the files or the folder protects only against a later theft, because the machine's
+ * administrators may have copied them. ../secrets/recovery-folder.ts covers those who keep the folder.
  */
+function placesOfSecrets(context: HsmContext, cluster: HsmCluster): readonly SecretsPlace[] {
+  const { id, savedSecrets = [], inRecoveryFolderSince } = cluster;
+  const { host: server, isRecoveryFolderConnected } = context.machine;
+  const placeOn = (host: string, isThere: boolean) => ({
+    place: `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`,
+    host,
+    isThere,
+  });
+  const saved = savedSecrets.map(({ host, to }) => placeOn(hostOf(context, host), to === undefined));
+  if (inRecoveryFolderSince === undefined) return saved;
+  const connected = isRecoveryFolderConnected
+    ? [{ place: RECOVERY_FOLDER, host: server, isThere: true }]
+    : [];
+  return [...saved, ...connected, placeOn(server, false)];
+}
+
 function savedSecretsFacts(
   context: HsmContext,
   { id, members }: HsmCluster,
-  saved: SavedSecrets,
+  { place, host, isThere }: SecretsPlace,
 ): readonly Fact[] {
-  const host = hostOf(context, saved.host);
-  const isThere = saved.to === undefined;
-  const place = `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`;
   const secrets = [unlockName(id), administratorName(id)];
   const remote = members.filter((member) => hostOf(context, member.host) !== host);
   return [

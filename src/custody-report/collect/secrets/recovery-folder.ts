@@ -1,6 +1,7 @@
 /**
  * Produces the custody report's facts (the input of its rules) about those who keep the recovery folder, in
  * which `lockholm init` puts copies of the seal, the root access keys and the secret files of the settings.
+ * `lockholm key-store create` adds the secrets of HSM clusters.
  *
  * The folder is usually in a safe, where the server cannot see it. So every holder of the seal counts as
  * keeping the folder, and the folder counts as up to date. credentials.ts covers a folder that is still on
@@ -17,13 +18,21 @@ import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import { assumed, withBasis } from '@lockholm/custody-rules/basis';
 import { partiesIn } from '@lockholm/custody-rules/defaults';
 import { CLEAR, type Fact, type FactOf, factsOfKind } from '@lockholm/custody-rules/facts';
-import { credentialName, KEPT_RECOVERY_FOLDER, SEAL, SLOT_HOLDERS } from '@lockholm/custody-rules/names';
+import {
+  administratorName,
+  credentialName,
+  KEPT_RECOVERY_FOLDER,
+  SEAL,
+  SLOT_HOLDERS,
+  unlockName,
+} from '@lockholm/custody-rules/names';
 import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
 import { ADMINISTRATOR } from '@lockholm/platform/auth/administrator';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import type { FileSecret } from '@lockholm/settings/path-facts';
 import { type Credentials, type Issued, type Machine, originOf, type Sources } from '../../sources/index.ts';
 import { type AccessPeriod, exposures } from '../shared/exposures.ts';
+import type { ClusterWithMaterial } from '../shared/holdings.ts';
 
 /** Whether the folder has a copy of each secret file. Each setting states that as its `recoveryFiles`. */
 const isCopied: Readonly<Record<FileSecret, boolean>> = {
@@ -100,22 +109,34 @@ interface Context {
   readonly credentials: readonly Credentials[];
   readonly accountsWithKeeperSessions: readonly string[];
   readonly accessPeriods: readonly AccessPeriod[];
+  readonly holdings: readonly ClusterWithMaterial[];
+  readonly formerHoldings: readonly ClusterWithMaterial[];
 }
 
 /** Returns the parties that have the seal's file. Those who can only open one of its slots do not. */
 const keepersIn = (holders: readonly FactOf<'holder'>[]): readonly string[] =>
   partiesIn(holders.filter(({ party, secret }) => secret === SEAL && party !== SLOT_HOLDERS));
 
-/**
- * Returns the facts about the secrets in the folder, and about its present and former keepers. `facts` are
- * the other facts about the evaluated data, and MUST include those about the secret files.
- */
-export function recoveryFolderFacts(
-  { machine, credentials, accountsWithKeeperSessions, accessPeriods }: Context,
+/** A secret that a keeper may have, with the `time` since which it may have had it. */
+interface KeptSecret {
+  readonly secret: string;
+  readonly time: number;
+}
+
+function secretsOfClusters({ holdings, formerHoldings }: Context): readonly KeptSecret[] {
+  const since = new Map(
+    [...holdings, ...formerHoldings].map(({ cluster }) => [cluster.id, cluster.inRecoveryFolderSince]),
+  );
+  return [...since].flatMap(([id, time]) =>
+    time === undefined ? [] : [unlockName(id), administratorName(id)].map((secret) => ({ secret, time })),
+  );
+}
+
+function secretsOfServer(
+  { machine, credentials, accountsWithKeeperSessions }: Context,
   facts: readonly Fact[],
-): readonly Fact[] {
+): readonly KeptSecret[] {
   if (!machine.hasRecoveryFolder) return [];
-  // Each secret that a keeper may have, with the `time` since which it may have had it.
   const inFolder = [
     ...accessKeysOfKeepers(machine, credentials).map(({ account, created, isFromRecoveryFolder }) => ({
       secret: credentialName(account),
@@ -130,7 +151,16 @@ export function recoveryFolderFacts(
     ...factsOfKind(facts, 'stored').map(({ secret }) => secret),
     ...factsOfKind(facts, 'accepts').map(({ credential }) => credential),
   ]);
-  const secrets = inFolder.filter(({ secret }) => relevant.has(secret));
+  return inFolder.filter(({ secret }) => relevant.has(secret));
+}
+
+/**
+ * Returns the facts about the secrets in the folder, and about its present and former keepers. `facts` are
+ * the other facts about the evaluated data, and MUST include those about the secret files.
+ */
+export function recoveryFolderFacts(context: Context, facts: readonly Fact[]): readonly Fact[] {
+  const { accessPeriods } = context;
+  const secrets = [...secretsOfServer(context, facts), ...secretsOfClusters(context)];
   if (secrets.length === 0) return [];
   const place = KEPT_RECOVERY_FOLDER;
   const keepersOf = ({ people, holdersAtWorst }: AccessPeriod) =>

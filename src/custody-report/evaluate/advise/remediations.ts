@@ -21,6 +21,7 @@ import {
   credentialName,
   KEPT_RECOVERY_FOLDER,
   KEY_HOST_KEY,
+  RECOVERY_FOLDER,
   SECRETS_FOLDER,
   SESSION_KEY,
   SLOT_HOLDERS,
@@ -109,6 +110,7 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
       ];
   const byOperator = [
     moveCredentials(situation),
+    ...disconnectRecoveryFolder(situation),
     ...seal,
     ...separateFiles(facts),
     ...turnOnTls(facts),
@@ -203,6 +205,22 @@ export function useKeyHost({ machine, people, audience }: Situation): readonly R
   return advice.steps.length === 0 || audience.needsOperator ? [] : [{ ...advice, changeSubject }];
 }
 
+/** Returns the remediation for the secrets of HSMs in a recovery folder that is still connected. */
+function disconnectRecoveryFolder({ machine, collected: { holdings } }: Situation): readonly Remediation[] {
+  const hasSecrets = holdings.some(({ cluster }) => cluster.inRecoveryFolderSince !== undefined);
+  if (!hasSecrets || !machine.isRecoveryFolderConnected) return [];
+  return [
+    {
+      what: 'take the recovery folder, with the secrets of the HSMs, off the machine',
+      impact: [
+        'After a restart, the HSMs stay locked until someone brings that folder or a copy of the secrets.',
+      ],
+      steps: [TAKE_RECOVERY_FOLDER],
+      changeFacts: without((fact) => fact.fact === 'stored' && fact.place === RECOVERY_FOLDER),
+    },
+  ];
+}
+
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remediation[] {
   const saved = holdings
     .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
@@ -216,7 +234,7 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
         'If every copy of those secrets is lost, the keys in the HSMs are lost at their next restart.',
       ],
       steps: [
-        'Keep two copies of the unlock code and the password elsewhere, then erase their file (by default in ~/lockholm-secrets).',
+        'Keep two copies of the unlock code and the password elsewhere, then erase their file.',
         ...new Set(commands),
       ],
       changeFacts: without(

@@ -43,7 +43,7 @@ export async function collectEvidence(
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const { machine, people } = shared.custodianContext;
     const hardwareOf = (account: string) => findHardware(sources, account, machine);
-    const hsms = simulateHsms(sources.hsm, sources.now, hardwareOf, stores);
+    const hsms = simulateHsms(sources.hsm, sources.now, hardwareOf, machine, stores);
     const server = subject.supposed?.hasKeyHost
       ? shared.withMachine(simulateKeyHost(machine, people))
       : shared;

@@ -133,8 +133,8 @@ function ownHsmSteps(audience: Audience): readonly string[] {
     'Install Lockholm on a machine on your own premises that is not the server’s. HSM_ADDRESS is its IP address.',
     ...(audience.needsOperator ? TENANT_CONNECTION_STEPS : operatorConnectionSteps(audience)),
     'On that machine: lockholm init --as tenant-hsm-host --profile PROFILE --provider nobody',
-    'On that machine: lockholm key-store create NEW_STORE --profile PROFILE',
-    'Move the folder lockholm-secrets off that machine, keep two copies, and record that with the command that was printed.',
+    'On that machine: lockholm key-store create NEW_STORE --profile PROFILE --secrets REMOVABLE_DISK',
+    'Disconnect that disk, keep a second copy of the secrets, and record that with the command that was printed.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',
   ];
 }

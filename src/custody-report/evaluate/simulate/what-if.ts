@@ -8,12 +8,12 @@
 
 import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import type { WhatIf } from '@lockholm/base/aws/shapes/lockholm';
-import { type AccountId, HOME_REGION } from '@lockholm/base/ids';
+import { type AccountId, FIRST_ACCOUNT, HOME_REGION } from '@lockholm/base/ids';
 import { assumed, withBasis } from '@lockholm/custody-rules/basis';
 import { type Fact, factsOfKind, TENANT } from '@lockholm/custody-rules/facts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '@lockholm/custody-rules/names';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
-import { type HsmCluster, hsmHostUser } from '../../collect/state.ts';
+import { type HsmCluster, hsmHostUser, type Machine } from '../../collect/state.ts';
 import {
   type FoundSubject,
   isPresent,
@@ -37,6 +37,7 @@ export const simulateHsms = (
   real: HsmFacts,
   now: () => number,
   hardwareOf: (account: string) => Promise<HsmCluster['device']>,
+  { hasRecoveryFolder, companyAccounts = [] }: Pick<Machine, 'hasRecoveryFolder' | 'companyAccounts'>,
   stores?: 'connected' | 'disconnected',
 ): HsmFacts => ({
   names: () => real.names(),
@@ -48,8 +49,14 @@ export const simulateHsms = (
   async clustersWithMaterial(material) {
     const id = Object.values(newClusters).find((each) => each === material.clusterId);
     const device = material.prefersHardware && (await hardwareOf(material.account));
+    // `key-store create` saves the secrets of the company's own stores in the server's recovery folder.
+    const isInFolder =
+      id !== newClusters.own &&
+      hasRecoveryFolder &&
+      [FIRST_ACCOUNT, ...companyAccounts].includes(material.account);
+    const additions = { ...(device && { device }), ...(isInFolder && { inRecoveryFolderSince: now() }) };
     const clusters = id
-      ? [{ ...newCluster(id, now(), real.hostsForNewHsms(material.account)), ...(device && { device }) }]
+      ? [{ ...newCluster(id, now(), real.hostsForNewHsms(material.account)), ...additions }]
       : await real.clustersWithMaterial(material);
     return stores === undefined ? clusters : clusters?.map(stores === 'connected' ? connect : disconnect);
   },

@@ -3,7 +3,7 @@
  * time or the state of an HSM is unknown, the copy counts.
  */
 
-import { type SecretsLocation, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import { IN_RECOVERY_FOLDER, type SecretsLocation, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import {
   type BackupRecord,
   type ClusterRecord,
@@ -43,6 +43,9 @@ export function describeCluster(parts: ClusterParts, family: Family, row: Cluste
     hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
     sharing: cluster.id === family.source.id ? family.sharing : [],
     savedSecrets: savedSecretsOf(family, cluster),
+    ...(family.clusters.some(({ secretsOn }) => secretsOn?.[IN_RECOVERY_FOLDER] !== undefined) && {
+      inRecoveryFolderSince: Math.min(...family.clusters.map(({ created }) => created)),
+    }),
     backups: backupFilesOf(family, cluster, copies),
     isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => parts.isOtherHere(id)),
     open: openPeriod(parts, family, cluster, copies),

@@ -169,6 +169,8 @@ export interface HsmCluster {
   readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
+  /** Set if the secrets were saved in the recovery folder: the earliest time at which that was possible. */
+  readonly inRecoveryFolderSince?: number;
   /**
    * Set if no HSM, backup or device of the cluster has the material any more. Only past exposure counts then.
    */

@@ -13,6 +13,7 @@
  * Those are the "earlier" backups.
  */
 
+import { IN_RECOVERY_FOLDER } from '@lockholm/base/aws/secrets-tag';
 import { DAY_MS } from '@lockholm/base/clock';
 import { type BackupRecord, type ClusterRecord, PENDING_DAYS, remoteCopiesOf } from '@lockholm/cloudhsm';
 import type { KnownBackup } from '../sources.ts';
@@ -74,11 +75,15 @@ const hasHsms = ({ hsms }: ClusterRecord): boolean => hsms.length > 0;
 /**
  * Returns the time since which only the designated holder has the cluster's unlock code, or Infinity if
  * others may have it. A restored cluster has the code of its source, so the code counts as known if it was
- * saved on a machine for any cluster of the family.
+ * saved on a machine, or in the recovery folder, for any cluster of the family.
  */
 function holderSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
   const since = start === 'manual' ? quorum?.holderSince : undefined;
-  const saved = clusters.flatMap(({ secretsOn }) => [secretsOn?.server ?? 0, secretsOn?.hsms ?? 0]);
+  const saved = clusters.flatMap(({ secretsOn }) => [
+    secretsOn?.server ?? 0,
+    secretsOn?.hsms ?? 0,
+    secretsOn?.[IN_RECOVERY_FOLDER] ?? 0,
+  ]);
   return since !== undefined && since > Math.max(...saved) ? since : Infinity;
 }
 

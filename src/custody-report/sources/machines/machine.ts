@@ -72,6 +72,7 @@ export async function machineOf(
     accessKeysInFolder: accessKeys.flat(),
     ...(recoveryFolder !== null && { hasRecoveryFolder: true }),
     ...(isLeft('credentials') && { hasRecoveryKey: true }),
+    ...(['credentials', 'lockholm.yaml', 'cluster-'].some(isLeft) && { isRecoveryFolderConnected: true }),
   };
 }
 

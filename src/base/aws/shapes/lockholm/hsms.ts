@@ -12,11 +12,15 @@ const machineZones = { ...listOf(machineZone), max: 16 };
 const machineId = { ...text, min: 1, max: 64, pattern: '^[0-9a-z_]+$' };
 const hsmResourceId = { ...text, max: 32, pattern: '^[a-z]+-[2-7a-zA-Z]{11,16}$' };
 
-const machineCluster = structure({
-  Region: text,
-  ClusterId: hsmResourceId,
-  HsmIds: doc(listOf(hsmResourceId), 'Its HSMs on the machine that are not marked as lost.'),
-});
+const machineCluster = structure(
+  {
+    Region: text,
+    ClusterId: hsmResourceId,
+    HsmIds: doc(listOf(hsmResourceId), 'Its HSMs on the machine that are not marked as lost.'),
+    SecretsProblem: doc(text, 'Why a restore would lack the secrets of the cluster, and what to do.'),
+  },
+  ['SecretsProblem'],
+);
 export type MachineCluster = ValueOf<typeof machineCluster>;
 
 const hsmMachine = structure(
@@ -167,8 +171,9 @@ export const hsmOperations = declareOperations({
           "Whether the account's new clusters run on the server's own machine, where only its local " +
             'users can reach them.',
         ),
+        HasBackup: doc(flag, 'Whether the server has a continuous backup, from which it can be restored.'),
       },
-      ['UsesServerHsms'],
+      ['UsesServerHsms', 'HasBackup'],
     ),
   },
 

@@ -22,8 +22,9 @@ import { recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 const UPDATE_FILE =
-  'If a key store’s secrets file has the old code, change every copy: rename its line unlock-code to\n' +
-  'former-unlock-code, because only that code opens the earlier backups, and add the line "unlock-code: NEW-CODE".';
+  'If a key store’s secrets file has the old code, change every copy, also in the recovery folder:\n' +
+  'rename its line unlock-code to former-unlock-code, because only that code opens the earlier backups,\n' +
+  'and add the line "unlock-code: NEW-CODE".';
 
 export function registerReplace(unlockCode: Command): void {
   const command = unlockCode

@@ -1,0 +1,29 @@
+/** Finds the clusters whose secrets would be lost with the machine that a restore replaces. */
+
+import { IN_RECOVERY_FOLDER, type SecretsPlace, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import { openStoreCommand } from '@lockholm/base/text/hsm-commands';
+import type { ClusterRecord } from '../model/cluster.ts';
+
+/**
+ * Returns advice if the only known copy of the cluster's secrets is on the machine of the server or of the
+ * HSMs. `family` has the clusters that share those secrets through backups, including this one.
+ *
+ * A copy stays known when another is put on the machine to unlock the HSMs, but not when a new unlock code
+ * is saved there.
+ */
+export function describeUncopiedSecrets(
+  { id, region, state, start, elsewhere, uncopiedSince = -Infinity }: ClusterRecord,
+  family: readonly ClusterRecord[],
+): string | undefined {
+  // With automatic unlock, the server's seal opens its own HSMs after a restore.
+  if (state !== 'ACTIVE' || (start === 'automatic' && elsewhere === undefined)) return undefined;
+  const lastIn = (...places: readonly SecretsPlace[]) =>
+    Math.max(...family.flatMap(({ secretsOn }) => places.flatMap((place) => secretsOn?.[place] ?? [])));
+  if (lastIn('server', 'hsms') === -Infinity || lastIn('elsewhere', IN_RECOVERY_FOLDER) > uncopiedSince)
+    return undefined;
+  const isOnServer = lastIn('server') >= lastIn('hsms');
+  const finding = `The only known copy of the secrets of ${id} is on the ${isOnServer ? 'server’s' : 'HSMs’'} machine.`;
+  const move = `Move them off it, and run \`${secretsTagCommand(id, 'elsewhere', region)}\`.`;
+  const copy = ` If the account is the operator’s, you can instead copy them to the recovery folder, on a disk of its own, and run \`${openStoreCommand(id, region)} --secrets COPY\`.`;
+  return `${finding} ${move}${isOnServer ? copy : ''}`;
+}

@@ -1,0 +1,188 @@
+/** A server from `lockholm init` is lost with the home folder of its operator, and has a custom key store. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { after, before, test } from 'node:test';
+import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { reservePorts } from '../../support/free-address.ts';
+import { waitFor } from '../../support/polling.ts';
+import { printedCommand, runPrinted } from '../../support/printed-commands.ts';
+import { requireNamespaces } from '../../support/programs.ts';
+
+// Subjects: src/cli/commands/key-store/ src/cli/restore/ src/cli/setup/
+await requireNamespaces();
+
+const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-lost-server-')));
+const at = (path: string): string => join(cwd, path);
+const [port, hsmPort] = [await reservePorts(), await reservePorts()];
+const home = { HOME: at('machine/home'), AWS_EC2_METADATA_DISABLED: 'true' };
+const company = { ...home, AWS_SHARED_CREDENTIALS_FILE: at('machine/credentials'), AWS_PROFILE: 'company' };
+const tenant = {
+  ...home,
+  AWS_CONFIG_FILE: at('tenant-config'),
+  AWS_SHARED_CREDENTIALS_FILE: at('tenant-credentials'),
+  AWS_PROFILE: 'shop',
+};
+let server: ChildProcess | undefined;
+
+async function run(command: string, env: Readonly<Record<string, string>>, code = 0): Promise<string> {
+  const { code: exited, output } = await runPrinted(command, { cwd, env });
+  assert.equal(exited, code, `${command}\n${output}`);
+  return output;
+}
+
+const open = async (env: Readonly<Record<string, string>> = company) =>
+  new ApiClient(await loadProfile({ data: at('machine/server/data') }, env));
+const connectDisk = () => execFileSync('mount', ['-o', 'loop', at('disk.img'), at('disk')]);
+const disconnectDisk = () => execFileSync('umount', [at('disk')]);
+const secretsFiles = () => globSync('{disk,machine}/**/cluster-*.txt', { cwd });
+
+async function start(): Promise<void> {
+  const args = ['serve', '--config', at('machine/server/lockholm.yaml'), '--hsm-port', String(hsmPort)];
+  server = spawn(process.execPath, [lockholmMain, ...args], { env: programEnvironment, stdio: 'ignore' });
+  await run('lockholm admin wait --timeout 240', home);
+}
+
+async function stop(): Promise<void> {
+  if (server?.kill()) await once(server, 'close');
+}
+
+before(async () => {
+  for (const folder of ['disk', 'machine/home']) mkdirSync(at(folder), { recursive: true });
+  writeFileSync(at('disk.img'), '');
+  truncateSync(at('disk.img'), 16 * 1024 ** 2);
+  execFileSync('mkfs.ext4', ['-q', at('disk.img')]);
+  connectDisk();
+  await run(
+    'lockholm init --folder machine/server --backup backup --recovery-folder disk/safe --account 111122223333 ' +
+      `--jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} --admin-listen 127.0.0.1:0 --console-listen off`,
+    home,
+  );
+  // The operator has credentials that work while the recovery folder is in its safe.
+  cpSync(at('disk/safe/ca.pem'), at('machine/ca.pem'));
+  const credentials = readFileSync(at('disk/safe/credentials'), 'utf8');
+  writeFileSync(at('machine/credentials'), credentials.replaceAll('disk/safe', 'machine'), { mode: 0o600 });
+  await start();
+});
+after(async () => {
+  await stop();
+  spawnSync('umount', [at('disk')]);
+  rmSync(cwd, { recursive: true, force: true });
+});
+
+async function assertAsksForFolder(env: Readonly<Record<string, string>>, reason: RegExp, flags = '') {
+  const output = await run(`lockholm key-store create vault ${flags}`, env, 2);
+  assert.match(output, reason);
+  assert.match(output, /--secrets/);
+  assert.deepEqual((await (await open(env)).call(cloudhsm, 'DescribeClusters', {})).Clusters, []);
+  assert.deepEqual(secretsFiles(), []);
+}
+
+test('nothing is created unless the recovery folder has a disk of its own, and is this server’s', async () => {
+  cpSync(at('disk/safe'), at('copy'), { recursive: true });
+  for (const [name, other] of [
+    ['lockholm.yaml', readFileSync(at('copy/lockholm.yaml'), 'utf8').replaceAll('127.0.0.1', '127.0.0.2')],
+    ['seal', 'the seal of an earlier installation'],
+  ] as const) {
+    writeFileSync(at(`disk/safe/${name}`), other);
+    await assertAsksForFolder(company, /another server/);
+    cpSync(at(`copy/${name}`), at(`disk/safe/${name}`));
+  }
+  disconnectDisk();
+  await assertAsksForFolder(company, /not connected/);
+  // The API process restarts when its recovery folder appears, so these changes are made without a server.
+  const whileStopped = async (change: () => void) => stop().then(change).then(start);
+  const putCopy = () => cpSync(at('copy'), at('disk/safe'), { recursive: true });
+  await whileStopped(putCopy);
+  await assertAsksForFolder(company, /same disk/);
+  await whileStopped(() => {
+    rmSync(at('disk/safe'), { recursive: true });
+    execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', at('disk')]);
+    putCopy();
+  });
+  await assertAsksForFolder(company, /in memory/);
+  await whileStopped(() => {
+    disconnectDisk();
+    connectDisk();
+  });
+});
+
+test('a tenant’s secrets go neither to the operator’s folder nor, by default, to the server', async () => {
+  await run('lockholm account create --name shop --out shop.join && lockholm login shop.join', tenant);
+  await assertAsksForFolder(tenant, /lost with/);
+  await assertAsksForFolder(tenant, /operator’s recovery folder/, '--secrets disk/safe');
+  // This user can see no configuration of the server.
+  await assertAsksForFolder({ ...tenant, XDG_CONFIG_HOME: at('nowhere') }, /lost with/);
+});
+
+const problems = async (): Promise<string> =>
+  (await runPrinted('lockholm status --check --json', { cwd, env: home })).stdout;
+
+test('secrets that are only on this machine fail the checks, until the printed command has copied them', async () => {
+  const created = await run('lockholm key-store create old --secrets ~/lockholm-secrets', company);
+  await waitFor('the problem', async () => (await problems()).includes('HsmSecretsNotCopied'));
+  assert.match(await run('lockholm status --check', home, 1), /only known copy/);
+  assert.match(await run('lockholm doctor', home, 1), /only known copy/);
+  const [file = ''] = secretsFiles();
+  assert.ok(created.includes(at(file)));
+  cpSync(at(file), at(`disk/safe/${basename(file)}`));
+  const advice = printedCommand(await run('lockholm status', home, 1), 'key-store unlock');
+  await run(advice.replace('COPY', 'disk/safe'), company);
+  await waitFor('its end', async () => !(await problems()).includes('HsmSecretsNotCopied'));
+});
+
+let secrets = '';
+
+test('by default the secrets go to the recovery folder, where the custody report counts them', async () => {
+  const earlier = secretsFiles();
+  const output = await run('lockholm key-store create vault', company);
+  [secrets = ''] = secretsFiles().filter((file) => !earlier.includes(file));
+  assert.match(secrets, /^disk\/safe\//);
+  assert.equal(secretsFiles().length, earlier.length + 1);
+  assert.match(output, /that folder and the backup reveal every key.*separate copy/s);
+  assert.doesNotMatch(await problems(), /HsmSecretsNotCopied/);
+  await run('lockholm key create papers --key-store vault', company);
+  const report = await run('lockholm custody report alias/papers', company);
+  assert.match(report.replace(/\s+/g, ' '), /an unlock code and a password, saved on the machine/i);
+});
+
+test('the recovery folder and the backup alone bring back an object, with the printed commands', async () => {
+  const api = await open();
+  await api.s3({ method: 'PUT', bucket: 'papers' });
+  const headers = {
+    'x-amz-server-side-encryption': 'aws:kms',
+    'x-amz-server-side-encryption-aws-kms-key-id': 'alias/papers',
+  };
+  await api.s3({ method: 'PUT', bucket: 'papers', key: 'plan', headers, body: 'the plan' });
+  await stop();
+  rmSync(at('machine'), { recursive: true });
+  mkdirSync(at('machine/home'), { recursive: true });
+
+  const restored = await run('lockholm init --folder machine/server --restore disk/safe', home);
+  await start();
+  const promoted = await run(printedCommand(restored, 'backup promote'), home);
+  const exported = /export AWS_SHARED_CREDENTIALS_FILE=\S+/.exec(promoted)?.[0] ?? assert.fail(promoted);
+  await run(`${exported}\n${printedCommand(promoted, at(secrets))}`, home);
+  const reader = await open({ ...company, AWS_SHARED_CREDENTIALS_FILE: at('disk/safe/credentials') });
+  assert.equal(String((await reader.s3({ method: 'GET', bucket: 'papers', key: 'plan' })).body), 'the plan');
+  assert.equal(existsSync(at('machine/home/lockholm-secrets')), false);
+  // A command that does not name the file, such as the one in `lockholm status`, finds it too.
+  await run(`${exported}\nlockholm key-store unlock old --profile company`, home);
+});
