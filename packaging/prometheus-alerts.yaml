@@ -688,6 +688,16 @@ groups:
           summary: This node was started with settings that differ from the settings that all nodes share.
           description: If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct
             them. Restart each node that still reports this.
+      - alert: LockholmInitFileMisread
+        expr: lockholm_problem{kind="InitFileMisread"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: An earlier start misread a value in the init file, so a policy or a name was wrong.
+          description: "`lockholm status` names each value, and says whether the server has corrected it. If not, correct it
+            through the API. A Deny may not have applied, so tell the owner of the account, and check the calls with
+            `lockholm audit who`. Then put the values in quotes, save the file as UTF-8, and restart the server."
       - alert: LockholmReviewsOverdue
         expr: lockholm_problem{kind="ReviewsOverdue"} == 1
         for: 0m

@@ -22,6 +22,8 @@ import type { TrustEntry, TrustList } from './tls/trust-list.ts';
 
 export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly isStarting: () => boolean;
+  /** Returns the values in the init file that an earlier start has misread. */
+  readonly misreadInit: () => readonly string[];
   readonly rows: Rows;
   readonly pipeline: Pick<Pipeline, 'unready'>;
   /** The limit on how much of the audit log one account may write. */
@@ -343,6 +345,16 @@ export const serverProblems = {
         'Restart each node that still reports this.',
       detect: ({ sharedSettings }, state) =>
         listed([...sharedSettings.differing(), ...(state?.hasOtherBackup ? ['backup'] : [])]),
+    },
+    InitFileMisread: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'An earlier start misread a value in the init file, so a policy or a name was wrong.',
+      advice:
+        '`lockholm status` names each value, and says whether the server has corrected it. If not, correct it through the API. ' +
+        'A Deny may not have applied, so tell the owner of the account, and check the calls with `lockholm audit who`. ' +
+        'Then put the values in quotes, save the file as UTF-8, and restart the server.',
+      detect: ({ misreadInit }) => misreadInit().join('; ') || undefined,
     },
     ReviewsOverdue: {
       level: 'warning',

@@ -116,8 +116,9 @@ const STATEMENT_ELEMENTS = new Set([
   'Condition',
 ]);
 const PRINCIPAL_KINDS: ReadonlySet<string> = new Set(['AWS', 'Service', 'Federated', 'CanonicalUser']);
+/** The format of an AWS principal. The path of a user or role may have any printable ASCII character. */
 const AWS_PRINCIPAL =
-  /^(?:\*|[0-9]{12}|A[A-Z0-9]{15,127}(?::[\w+=,.@-]+)?|arn:aws[a-z-]*:(?:iam|sts)::[0-9]{12}:(?:root|(?:user|role|assumed-role|federated-user)\/[\w+=,.@/-]+))$/;
+  /^(?:\*|[0-9]{12}|A[A-Z0-9]{15,127}(?::[\w+=,.@-]+)?|arn:aws[a-z-]*:(?:iam|sts)::[0-9]{12}:(?:root|(?:user|role)\/(?:[\w+=,.@-]+|[!-~]*\/[\w+=,.@-]*)|(?:assumed-role|federated-user)\/[\w+=,.@/-]+))$/;
 /** The format of an action. It must be ASCII, so that lookalike letters are rejected. */
 const ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+)$/;
 /**

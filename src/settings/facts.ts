@@ -4,6 +4,7 @@
  * which secret. The custody report relies on them, and names who declared each and when.
  */
 
+import { parseIsoDate } from '@lockholm/base/clock';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { parseYaml } from '@lockholm/base/text/yaml';
 import type { Parser } from './parsers.ts';
@@ -142,6 +143,6 @@ function textOf(fields: Fields, key: string, fact: FactName, path: readonly (str
 }
 
 function dateOf(value: string, key: string, path: readonly (string | number)[]): string {
-  if (ISO.test(value) && !Number.isNaN(Date.parse(value))) return value;
+  if (ISO.test(value) && parseIsoDate(value) !== undefined) return value;
   throw new NotAllowed(`${key} must be a date such as 2026-11-24 or 2026-11-24T09:30:00Z`, [...path, key]);
 }

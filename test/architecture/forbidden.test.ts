@@ -6,6 +6,8 @@ import { codeOnly, read, sourceFiles, withoutComments } from './source.ts';
 interface Rule {
   readonly name: string;
   readonly pattern: RegExp;
+  /** Path prefixes in src/ to which the rule applies. By default, it applies everywhere. */
+  readonly within?: readonly string[];
   /** Path prefixes in src/ where it is allowed. */
   readonly allowed: readonly string[];
   /** Texts that the pattern must find, so that a rule cannot become ineffective. */
@@ -153,6 +155,22 @@ const rules: readonly Rule[] = [
     catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
   },
   {
+    name: 'times in flags and settings are parsed by parseIsoDate, because Date.parse guesses',
+    pattern: /\bDate\s*\.\s*parse\b/,
+    within: ['cli/', 'settings/'],
+    // They parse times that a program has written.
+    allowed: [
+      'cli/client/sts-client.ts',
+      'cli/commands/audit/cursor.ts',
+      'cli/commands/audit/filter.ts',
+      'cli/commands/status/',
+      'cli/doctor/',
+      'cli/off-site-backup/pull-service.ts',
+      'cli/setup/recovery-folder.ts',
+    ],
+    catches: ['Date.parse(text)'],
+  },
+  {
     name: 'Math.random is never used',
     pattern: /\bMath\s*\.\s*random\b/,
     allowed: [],
@@ -221,6 +239,7 @@ const sources = sourceFiles().map((path) => ({ path, lines: codeOnly(read(path))
 
 const breaches = (rule: Rule): readonly string[] =>
   sources
+    .filter(({ path }) => (rule.within ?? ['']).some((prefix) => path.startsWith(`src/${prefix}`)))
     .filter(({ path }) => !rule.allowed.some((prefix) => path.startsWith(`src/${prefix}`)))
     .flatMap(({ path, lines }) =>
       lines.filter((line) => rule.pattern.test(line)).map((line) => `${path}: ${line.trim()}`),
@@ -264,6 +283,25 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       .map((path) => `${path} imports ${module}`),
   );
   assert.deepEqual(problems, []);
+});
+
+const importsYamlParser = (text: string): boolean =>
+  [...withoutComments(text).matchAll(/(import [^;]*? from |import\()'yaml'/g)].some(
+    ([, clause = '']) =>
+      !/^import (?:type )?\{/.test(clause) || /\b(?:parse\w*|Parser|Composer)\b/.test(clause),
+  );
+
+test('YAML is parsed by base/text/yaml.ts, which keeps the leading zeros of an account', () => {
+  assert.deepEqual(
+    sourceFiles().filter((path) => importsYamlParser(read(path))),
+    ['src/base/text/yaml.ts'],
+  );
+  for (const bypass of [
+    "import { parse as load } from 'yaml';",
+    "import YAML from 'yaml';",
+    "await import('yaml');",
+  ])
+    assert.ok(importsYamlParser(bypass), bypass);
 });
 
 /** Returns what a module can use of OpenSSL's generator through its imports of `node:crypto`. */

@@ -110,6 +110,18 @@ test('the real file joins with its code, and so does the file of a later access 
   assert.equal((await callOperator(server.data, 'GetJoinCode', { AccountId: SHOP })).Code, code);
 });
 
+test('a join file and an age key may have a byte order mark', async () => {
+  const identity = join(folder.path, 'identity.txt');
+  const key = await readFile(join(folder.path, 'tenant/lockholm/account-key.txt'), 'utf8');
+  await writeFile(identity, `\ufeff${key}`);
+  const user = await newUser('windows');
+  for (const [index, file] of [real, await tenant.open(real)].entries()) {
+    const flags = ['--code', code, '--identity', identity, '--profile', `windows-${index}`];
+    const joined = await user.join(`\ufeff${file}`, ...flags);
+    assert.equal(joined.code, 0, joined.stderr);
+  }
+});
+
 test('an unencrypted file for a server with custodians needs a decision, even without an age key', async () => {
   const user = await newUser('earlier');
   assert.match((await user.join(JSON.stringify(hers))).stderr, /needs its join code/);

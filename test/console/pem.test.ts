@@ -27,6 +27,14 @@ for (const [spec, type, key] of [
       );
   });
 
+test('the console reads PEM with a byte order mark, and names the cause for UTF-16', () => {
+  const pem = String(ec('P-256').export({ type: 'pkcs8', format: 'pem' }));
+  const convert = (text: string, encoding: BufferEncoding) =>
+    toPkcs8(new Uint8Array(Buffer.from(text, encoding)), 'ECC_NIST_P256');
+  assert.deepEqual(convert(`\ufeff${pem}`, 'utf8'), convert(pem, 'utf8'));
+  assert.throws(() => convert(`\ufeff${pem}`, 'utf16le'), /save it as UTF-8/);
+});
+
 test('the console refuses PEM with two keys, or with a passphrase', () => {
   const key = ec('P-256');
   const plain = String(key.export({ type: 'sec1', format: 'pem' }));

@@ -23,7 +23,7 @@ export const parsers: Targets = {
 export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
   'The input is an argument, a setting or a file of the person who runs the program.': [
     'cli/client/access-key-options.ts',
-    'cli/commands/audit/filter.ts#parseTime',
+    'cli/commands/audit/period.ts',
     'cli/commands/audit/trust.ts',
     'cli/commands/backup/restore.ts#parseInstant',
     'cli/commands/hsm/',

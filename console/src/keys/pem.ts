@@ -30,11 +30,14 @@ function element(tag: number, content: readonly number[]): readonly number[] {
 }
 
 /**
- * Returns the file itself unless it is PEM. Throws if PEM does not have exactly one unencrypted private key.
+ * Returns the file itself if it is DER. Throws unless it is DER, or PEM with one unencrypted private key.
  */
 export function toPkcs8(file: Bytes, spec: KeySpec): Bytes {
   const text = new TextDecoder().decode(file);
-  if (!text.includes('-----BEGIN ')) return file;
+  if (!text.includes('-----BEGIN ')) {
+    if (file[0] === SEQUENCE) return file;
+    throw new Error('The file is neither DER nor PEM. If it is PEM in UTF-16, save it as UTF-8.');
+  }
   const [key, ...others] = text.matchAll(PRIVATE_KEY);
   if (key === undefined || others.length > 0)
     throw new Error('The file must contain exactly one private key, without a passphrase.');

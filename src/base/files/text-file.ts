@@ -11,8 +11,10 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /** A file is too large, or is not UTF-8. The message names the file. */
 export class TextFileError extends Failure {
-  constructor(message: string) {
+  readonly code: 'too-large' | 'not-utf8';
+  constructor(code: TextFileError['code'], message: string) {
     super(message, EXIT_USAGE);
+    this.code = code;
   }
 }
 
@@ -50,7 +52,10 @@ export function decodeText(
 }
 
 const notUtf8 = (place: string): TextFileError =>
-  new TextFileError(`${place}: the text is not UTF-8. Save it as UTF-8, and not as UTF-16 or Windows-1252.`);
+  new TextFileError(
+    'not-utf8',
+    `${place}: the text is not UTF-8. Save it as UTF-8, and not as UTF-16 or Windows-1252.`,
+  );
 
 /** Collects the chunks of a file. It counts them as they arrive, because a pipe has no size to check first. */
 class Chunks {
@@ -69,7 +74,7 @@ class Chunks {
     this.#size += chunk.length;
     if (this.#size > maxBytes) {
       const limit = maxBytes < 1024 ** 2 ? `${maxBytes / 1024} KiB` : `${maxBytes / 1024 ** 2} MiB`;
-      throw new TextFileError(`${this.#name} is too large: such a file has at most ${limit}.`);
+      throw new TextFileError('too-large', `${this.#name} is too large: such a file has at most ${limit}.`);
     }
     this.#chunks.push(chunk);
   }
@@ -139,6 +144,7 @@ export const readPemFile = (path: string): string =>
 export function requirePem(text: string, path: string): string {
   if (text.includes('-----BEGIN ') || !text.includes('\0')) return text;
   throw new TextFileError(
+    'not-utf8',
     `${path} is not PEM text. If it is DER, convert it with openssl x509 -inform DER, or a key with ` +
       'openssl pkey -inform DER. If it is UTF-16, save it as UTF-8.',
   );

@@ -34,6 +34,12 @@ export function keepAsWritten(scalar: Scalar): void {
 const uniqueKeys = (a: ParsedNode, b: ParsedNode): boolean =>
   a === b || (isScalar(a) && isScalar(b) && a.source === b.source);
 
+/**
+ * A lone carriage return ends a line (YAML 1.2, section 5.4). The library misses that, and would read a whole
+ * file as its first comment.
+ */
+const withLineFeeds = (text: string): string => text.replaceAll(/\r(?!\n)/g, '\n');
+
 function keepWrittenText(document: Document.Parsed): Document.Parsed {
   visit(document, {
     Scalar(role, scalar) {
@@ -47,14 +53,18 @@ function keepWrittenText(document: Document.Parsed): Document.Parsed {
 
 /** Parses every document of a text. The caller MUST check their `errors`. */
 export const parseYamlDocuments = (text: string, options?: Options): readonly Document.Parsed[] =>
-  parseAllDocuments(text, { uniqueKeys, ...options }).map(keepWrittenText);
+  parseAllDocuments(withLineFeeds(text), { uniqueKeys, ...options }).map(keepWrittenText);
+
+/** Parses with YAML's own rule for numbers. It serves only to recognize what Lockholm 0.9.0 has stored. */
+export const parsePlainYamlDocuments = (text: string): readonly Document.Parsed[] =>
+  parseAllDocuments(text, { prettyErrors: false });
 
 /** Parses a text with one document, which a separator may follow. The caller MUST check its `errors`. */
 export function parseYamlDocument(text: string, options?: Options): Document.Parsed {
-  const document = keepWrittenText(parseDocument(text, { uniqueKeys, ...options }));
+  const document = keepWrittenText(parseDocument(withLineFeeds(text), { uniqueKeys, ...options }));
   const errors = document.errors.filter(({ code }) => code !== 'MULTIPLE_DOCS');
   if (errors.length === document.errors.length) return document;
-  const later = parseAllDocuments(text).slice(1);
+  const later = parseAllDocuments(withLineFeeds(text)).slice(1);
   if (!later.every((each) => isEmptyDocument(each) && each.errors.length === 0)) return document;
   document.errors = errors;
   // Keep the comments after the separator, because the caller may write the document back.

@@ -40,7 +40,7 @@ export function parseMaterial(
   const key = parsePrivateKeyFile(content);
   content.fill(0);
   const problems: Record<PrivateKeyProblem, string> = {
-    'not-a-key': `is not a private key in PEM. It has ${readableSize(content.length)}, and ${SYMMETRIC_FORMAT}`,
+    'not-a-key': `is not a private key in PEM, saved as UTF-8. It has ${readableSize(content.length)}, and ${SYMMETRIC_FORMAT}`,
     'no-private-key': 'has no private key. KMS cannot import a public key or a certificate.',
     several: 'has more than one private key. Copy the one to import into a file of its own.',
     openssh: 'is in the format of OpenSSH. Convert a copy of it with ssh-keygen -p -m PKCS8 -f COPY.',

@@ -4,6 +4,7 @@
  * custody-report/sources/records/off-site-backup.ts reads those facts.
  */
 
+import { parseIsoDate } from '@lockholm/base/clock';
 import { joinList, listOf } from '@lockholm/base/text/comma-list';
 import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
 import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
@@ -65,8 +66,9 @@ export const addedCopy = (names: readonly string[], context: Context): Replaceme
 
 /** Declares the time of the oldest data in the off-site backup. */
 export function offSiteSince(answer: string): Replacement {
-  const time = Date.parse(answer);
-  if (!/^\d{4}-\d\d-\d\d(?:T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d))?$/.test(answer) || !(time <= Date.now()))
+  const time = parseIsoDate(answer);
+  const hasZone = !answer.includes('T') || /(?:Z|[+-]\d\d:\d\d)$/.test(answer);
+  if (time === undefined || !hasZone || time > Date.now())
     throw new Failure('--off-site-since takes a past time, such as 2026-11-24T15:45:00Z.', EXIT_USAGE);
   const fact = { fact: 'pruned', place };
   return { instead: [fact], facts: [{ ...fact, until: new Date(time).toISOString() }] };

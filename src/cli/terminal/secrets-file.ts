@@ -39,15 +39,15 @@ export const formatSecrets = (secrets: StoreSecrets): string =>
     .join('');
 
 /**
- * Parses a secrets file, or returns undefined for any other text. CRLF is accepted, because an editor or a
- * password manager may have changed the line endings.
+ * Parses a secrets file, or returns undefined for any other text. It accepts CRLF, and names in any case,
+ * because the file may come from a password manager, or have been typed from paper.
  */
 export function parseSecrets(text: string): StoreSecrets | undefined {
   const lines = text.trimStart().split(/\r?\n/);
-  if (lines[0]?.trimEnd() !== SECRETS_HEADER) return undefined;
+  if (lines[0]?.trimEnd().toLowerCase() !== SECRETS_HEADER) return undefined;
   const field = (name: string) =>
     lines
-      .find((line) => line.startsWith(`${name}:`))
+      .find((line) => line.toLowerCase().startsWith(`${name}:`))
       ?.slice(name.length + 1)
       .trim() || undefined;
   const first = lines.findIndex((line) => line.startsWith('-----BEGIN CERTIFICATE-----'));

@@ -28,6 +28,7 @@ const MAX_BLOBS = 100;
 const MAX_BLOB_BYTES = 6144;
 const MAX_KEY_NAME_LENGTH = 2048;
 const PARALLEL = 16;
+const CARRIAGE_RETURN = 0x0d;
 const PARSERS = [parseSdkMessage, parseExampleFile, parseInstructionFile, parseSopsFile];
 
 /** The numbers of ciphertexts that decrypt at the destination. One that occurs twice is counted twice. */
@@ -108,7 +109,10 @@ export class Adopter {
     if (isPartial) this.#report(path, problems.partlyUnderstood);
     if (blobs.length > MAX_BLOBS) this.#report(path, problems.tooMany);
     else await this.#adoptAll(path, blobs);
-    return blobs.length > 0 || isPartial;
+    if (blobs.length > 0 || isPartial) return true;
+    const isConverted = hasConvertedCiphertext(file.start);
+    if (isConverted) this.#report(path, problems.notUnderstood);
+    return isConverted;
   }
 
   async #adoptAll(subject: string, blobs: readonly FoundBlob[]): Promise<void> {
@@ -123,6 +127,21 @@ export class Adopter {
   #report(subject: string, outcome: problems.Outcome): void {
     this.problems.report({ ...outcome, subject });
   }
+}
+
+/**
+ * Whether the content is a text format with ciphertexts that an editor or a shell has converted, for example
+ * to UTF-16. Such a file must not count as having none. The formats are ASCII, so they reappear without the
+ * byte order mark, the zero bytes and the carriage returns.
+ */
+function hasConvertedCiphertext(content: Buffer): boolean {
+  const ascii = Buffer.allocUnsafe(content.length);
+  let length = 0;
+  for (const byte of content) if (byte > 0 && byte < 0x80 && byte !== CARRIAGE_RETURN) ascii[length++] = byte;
+  if (length === content.length) return false;
+  return PARSERS.map((parse) => parse(ascii.subarray(0, length))).some(
+    ({ blobs, isPartial }) => blobs.length > 0 || isPartial,
+  );
 }
 
 const hasValidSize = ({ ciphertext: { length }, keyName = '' }: FoundBlob): boolean =>

@@ -40,6 +40,14 @@ export const partlyUnderstood: Outcome = {
   ),
   namesAll: true,
 };
+export const notUnderstood: Outcome = {
+  ...incomplete(
+    'not-understood',
+    'These files have ciphertexts, but were not understood, and none was adopted. Save them as UTF-8, without ' +
+      `a byte order mark and with Unix line ends. ${AGAIN}`,
+  ),
+  namesAll: true,
+};
 export const unreadable = incomplete(
   'unreadable',
   `These files or folders could not be read. Check them. ${AGAIN}`,

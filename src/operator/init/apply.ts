@@ -19,7 +19,8 @@ import type { InitHistory } from '@lockholm/platform/service/init/history';
 import { Pointer } from 'typebox/value';
 import { InitError } from './error.ts';
 import type { InitPart, InitPath } from './file.ts';
-import { itemsOf, sections } from './schema.ts';
+import { findMisreadValues } from './misread.ts';
+import { type InitDocument, itemsOf, sections } from './schema.ts';
 
 export interface InitParts extends InitCallsParts {
   /** Whether the server runs with `--dev`, which lets a file choose the ids of keys and access keys. */
@@ -62,9 +63,11 @@ const TENANT_ERRORS: ReadonlySet<string> = new Set([
 export async function applyInit(documents: readonly InitPart[], parts: InitParts): Promise<void> {
   const { history, warn } = parts;
   const all = await Array.fromAsync(documents, async (part) => ({
-    part: { ...part, warn, wasApplied: await history.has(appliedStep(part)) },
+    part: { ...part, warn, wasApplied: await wasApplied(part, history) },
     calls: callsOf(part, parts),
   }));
+  for (const { part } of all)
+    if (part.encodingProblem !== undefined && !part.wasApplied) throw new InitError([part.encodingProblem]);
   if (!parts.dev) for (const part of documents) refuseChosenIds(part);
   for (const { part, calls } of all) await parts.ensureAccount(calls.account, part.document['account-name']);
   for (const section of sections)
@@ -76,14 +79,42 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
           each: (list, items, apply) => applyEach(part, [...path, list], items, apply),
         }),
       );
-  for (const part of documents) await history.add(appliedStep(part));
+  for (const part of documents) await history.add(appliedStep(part.document));
+}
+
+const wasApplied = async ({ document, earlier }: InitPart, history: InitHistory): Promise<boolean> =>
+  (await history.has(appliedStep(document))) || history.has(appliedStep(earlier));
+
+/**
+ * Describes what an earlier start has misread in the documents, for the problem InitFileMisread.
+ * `isCorrected` means that this start has applied every item.
+ */
+export async function describeMisreadings(
+  documents: readonly InitPart[],
+  history: InitHistory,
+  isCorrected: boolean,
+): Promise<readonly string[]> {
+  const found = new Set<string>();
+  for (const { document, earlier, encodingProblem, place } of documents) {
+    const values = [...findMisreadValues(document, earlier)];
+    if (encodingProblem !== undefined) found.add(encodingProblem);
+    if (values.length === 0 || !(await history.has(appliedStep(earlier)))) continue;
+    for (const { path, written, applied } of values) {
+      const outcome = isCorrected && applied !== undefined ? 'is corrected now' : 'may still be in force';
+      found.add(
+        `${place(path)}: in account ${document.account ?? FIRST_ACCOUNT}, ${written} was applied ` +
+          `${applied === undefined ? 'under another name' : `as ${applied}`}, which ${outcome}`,
+      );
+    }
+  }
+  return [...found];
 }
 
 /**
  * Returns the id under which a document is recorded as applied. Secrets are left out of the hash, so that the
  * database cannot be used to test guesses of them.
  */
-function appliedStep({ document }: InitPart): string {
+function appliedStep(document: InitDocument): string {
   const shown: Record<string, unknown> = { ...document };
   for (const section of sections.filter(({ name }) => name in document)) {
     const hidden = Object.fromEntries(section.secrets.map((member) => [member, undefined]));

@@ -9,19 +9,17 @@ import { dirname, join, resolve } from 'node:path';
 import { readTextFileSync, TextFileError } from '@lockholm/base/files/text-file';
 import { schemaProblems } from '@lockholm/base/text/schema';
 import {
-  type Document,
-  isNode,
-  isScalar,
-  LineCounter,
-  type ParsedNode,
-  parseAllDocuments,
-  type Scalar,
-  visit,
-} from 'yaml';
+  isEmptyDocument,
+  keepAsWritten,
+  parsePlainYamlDocuments,
+  parseYamlDocuments,
+} from '@lockholm/base/text/yaml';
+import { operatorNamed } from '@lockholm/policy/operators';
+import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, visit } from 'yaml';
 import { InitError } from './error.ts';
 import { type InitDocument, initSchema, itemsOf, sections } from './schema.ts';
 
-const FILE_NAME = /\.(?:ya?ml|json)$/;
+const FILE_NAME = /\.(?:ya?ml|json)$/i;
 
 /** The size limit of an init file. It is high, because the file can have the content of objects. */
 const MAX_BYTES = 64 * 1024 ** 2;
@@ -31,24 +29,44 @@ export type InitPath = readonly (string | number)[];
 /** One document of a file. */
 export interface InitPart {
   readonly document: InitDocument;
+  /** The document as Lockholm 0.9.0 read it (misread.ts). */
+  readonly earlier: InitDocument;
+  /** Set if the file is not UTF-8. The document then has replacement characters. */
+  readonly encodingProblem: string | undefined;
   /** The folder against which relative paths are resolved. */
   readonly folder: string;
   /** Returns the file and line of an item, such as `init.yaml:12`. */
   place(path: InitPath): string;
 }
 
+export interface InitOptions {
+  /**
+   * Returns the documents of a valid file even if it is not UTF-8. A start sets this, because the server may
+   * have applied such a file already, and only its database can tell.
+   */
+  readonly defersEncoding?: boolean;
+}
+
 /** Reads and validates a file, or the YAML and JSON files of a folder in name order. Throws InitError. */
-export function readInit(path: string): readonly InitPart[] {
+export function readInit(path: string, { defersEncoding = false }: InitOptions = {}): readonly InitPart[] {
   const problems: string[] = [];
-  const parts = filesOf(path).flatMap((file) => readParts(file, problems));
-  for (const part of parts) problems.push(...problemsOf(part));
+  const parts = filesOf(path).flatMap((file) => {
+    const source = readSource(file);
+    const found: string[] = [];
+    const ofFile = readParts(file, source, found);
+    found.push(...ofFile.flatMap(problemsOf));
+    // The wrong encoding is the likely cause of any other problem.
+    const isRefused = !defersEncoding || found.length > 0;
+    problems.push(...(source.encodingProblem !== undefined && isRefused ? [source.encodingProblem] : found));
+    return ofFile;
+  });
   if (problems.length > 0) throw new InitError(problems);
   return parts;
 }
 
 /** Returns the init files at the path, and the files that their items name. Throws InitError. */
-export function filesReadFor(path: string): readonly string[] {
-  const named = readInit(path).flatMap(({ document, folder }) =>
+export function filesReadFor(path: string, options: InitOptions): readonly string[] {
+  const named = readInit(path, options).flatMap(({ document, folder }) =>
     sections.flatMap((section) =>
       itemsOf(document, section)
         .flatMap((item) => section.files?.(item) ?? [])
@@ -70,43 +88,72 @@ function filesOf(path: string): readonly string[] {
   }
 }
 
-function readText(file: string): string {
+interface Source extends Pick<InitPart, 'encodingProblem'> {
+  readonly text: string;
+}
+
+function readSource(file: string): Source {
+  const read = (isLenient: boolean): string => readTextFileSync(file, { maxBytes: MAX_BYTES, isLenient });
   try {
-    return readTextFileSync(file, { maxBytes: MAX_BYTES });
+    return { text: read(false), encodingProblem: undefined };
   } catch (error) {
-    throw error instanceof TextFileError ? new InitError([error.message]) : unreadable(file, error);
+    if (!(error instanceof TextFileError)) throw unreadable(file, error);
+    if (error.code === 'too-large') throw new InitError([error.message], error);
+    return { text: read(true), encodingProblem: error.message };
   }
 }
 
 const unreadable = (path: string, error: unknown): InitError =>
   new InitError([`${path}: cannot be read: ${(error as Error).message}`], error);
 
-function readParts(file: string, problems: string[]): readonly InitPart[] {
+function readParts(file: string, { text, encodingProblem }: Source, problems: string[]): readonly InitPart[] {
   const lines = new LineCounter();
-  const parsed = parseAllDocuments(readText(file), { lineCounter: lines, prettyErrors: false });
-  const documents = Array.isArray(parsed) ? parsed : [];
-  return documents.flatMap((document) => {
-    const wrong = [...document.errors, ...document.warnings];
+  const plain = parsePlainYamlDocuments(text);
+  return parseYamlDocuments(text, { lineCounter: lines, prettyErrors: false }).flatMap((parsed, index) => {
+    const wrong = [...parsed.errors, ...parsed.warnings];
     problems.push(...wrong.map(({ pos, message }) => `${file}:${lines.linePos(pos[0]).line}: ${message}`));
-    if (wrong.length > 0 || document.contents === null) return [];
-    keepText(document);
-    const place = (path: InitPath): string => `${file}:${lines.linePos(offsetOf(document, path)).line}`;
-    return [{ document: document.toJS() as InitDocument, folder: dirname(file), place }];
+    if (wrong.length > 0 || isEmptyDocument(parsed)) return [];
+    keepConditionValues(parsed);
+    const place = (path: InitPath): string => `${file}:${lines.linePos(offsetOf(parsed, path)).line}`;
+    const [document, earlier] = [toInitDocument(parsed), toInitDocument(plain[index] ?? parsed)];
+    return [{ document, earlier, encodingProblem, folder: dirname(file), place }];
   });
 }
 
-/** Members whose values are text, even if YAML reads them as numbers: 000000000000 would be 0. */
+/** Members whose values are text, even if they look like a number or a boolean. */
 const TEXTS = new Set(['account', 'text']);
 
-function keepText(document: Document<ParsedNode>): void {
-  const asText = (node: unknown): void => {
-    if (isScalar(node) && typeof node.value !== 'string') node.value = (node as Scalar).source ?? '';
-  };
+const nameOf = (key: unknown): string => (isScalar(key) ? String(key.value) : '');
+
+function toInitDocument(document: Document<ParsedNode>): InitDocument {
   visit(document, {
     Pair(_, { key, value }) {
-      const name = isScalar(key) ? String(key.value) : '';
-      if (TEXTS.has(name)) asText(value);
-      if (name === 'tags') visit(value as ParsedNode, { Scalar: (_place, node) => asText(node) });
+      if (TEXTS.has(nameOf(key)) && isScalar(value)) keepAsWritten(value);
+      if (nameOf(key) === 'tags')
+        visit(value as ParsedNode, { Scalar: (_role, node) => keepAsWritten(node) });
+    },
+  });
+  return document.toJS() as InitDocument;
+}
+
+/**
+ * Makes the values of policy conditions mean what they say. Conditions compare text, so `True` must not
+ * become `true`. If an operator cannot parse the text of a number, such as `1e3`, it gets the number.
+ */
+function keepConditionValues(document: Document<ParsedNode>): void {
+  visit(document, {
+    Pair(_, { key, value }) {
+      const operator = operatorNamed(nameOf(key));
+      if (operator === undefined || !isMap(value)) return;
+      visit(value, {
+        Scalar(role, node) {
+          const { source = '' } = node;
+          if (role === 'key' || node.type !== 'PLAIN' || node.value === null) return;
+          if (String(node.value) !== source) keepAsWritten(node);
+          if (!operator.accepts(source) && operator.accepts(String(Number(source))))
+            node.value = Number(source);
+        },
+      });
     },
   });
 }

@@ -57,6 +57,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   const isInRecoveryMode = apiProcess.freshRows.mode === 'recovery';
   let endpoint = '';
   let isStarting = true;
+  let misread: readonly string[] = [];
   closing.defer(() => pipeline.throttled.flush());
   // In recovery mode, the row of the CA may be among those that the server refuses.
   if (settings.tls === 'auto' && !(isInRecoveryMode && existsSync(authorityKeyPath(data))))
@@ -74,7 +75,12 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
     await storeAuthority(data, rows, apiProcess.authenticator);
   // A database that was rolled back names captures that the host has rightly dropped since.
   if (!isInRecoveryMode) await apiProcess.backups.watchVolumes();
-  const monitoring = startMonitoring({ ...apiProcess, trust, isStarting: () => isStarting });
+  const monitoring = startMonitoring({
+    ...apiProcess,
+    trust,
+    isStarting: () => isStarting,
+    misreadInit: () => misread,
+  });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);
   const common = { pipeline, log, unready, degraded };
@@ -99,10 +105,15 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
     sharedAddresses: [...LOOPBACK, ...settings.trustedProxies],
   };
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
-  const initialise = () =>
-    isInRecoveryMode
-      ? Promise.resolve()
-      : applyInitFile({ ...apiProcess, region, ensureAccount: ensure, exclusively: membership.exclusively });
+  const initialise = async () => {
+    if (isInRecoveryMode) return;
+    misread = await applyInitFile({
+      ...apiProcess,
+      region,
+      ensureAccount: ensure,
+      exclusively: membership.exclusively,
+    });
+  };
   if (apiProcess.domain.inForce.isDev && !settings.dev)
     apiProcess.log.warn('this data folder was created with --dev, so never keep real data in it', {
       advice: 'Set up a new server: lockholm init',

@@ -17,7 +17,7 @@ import type { MonitoredApiProcess, ServingApiProcess } from './stages.ts';
 
 const MEASURE_MS = 10_000;
 
-interface Monitored extends ServingApiProcess, Pick<WatchedServer, 'trust' | 'isStarting'> {}
+interface Monitored extends ServingApiProcess, Pick<WatchedServer, 'trust' | 'isStarting' | 'misreadInit'> {}
 
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
 export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {

@@ -189,6 +189,8 @@ export interface ServingApiProcess extends Base {
 export interface MonitoredApiProcess extends ServingApiProcess {
   readonly trust: WatchedServer['trust'];
   readonly isStarting: () => boolean;
+  /** Returns the values in the init file that an earlier start has misread. */
+  readonly misreadInit: () => readonly string[];
   readonly disks: DiskSpaceMonitor;
   readonly failures: FailedAuthentication;
   readonly measureDisks: WatchedServer['measureDisks'];

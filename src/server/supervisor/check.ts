@@ -32,7 +32,7 @@ export async function findStartProblems(settings: Settings, config?: string): Pr
   const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
   if (settings.keyHost !== null) files.push(settings.keyHostKey);
   const checks: readonly (() => unknown)[] = [
-    () => checkEveryStart(settings),
+    () => checkEveryStart(settings, 'check'),
     () => store === null && requireWholeFolder(settings, config),
     () => store === null && requireSpaceForCopy(databasePath(data)),
     () => checkSeal(settings),

@@ -13,11 +13,12 @@ import { InitError } from '@lockholm/operator/init/error';
 
 /**
  * Returns the paths of the init files, and of the files that they name. Rejects with InitError if the file,
- * or a file of the folder, is wrong or could not be checked.
+ * or a file of the folder, is wrong or could not be checked. For a `start`, the API process judges a file
+ * that is not UTF-8.
  */
-export async function checkInit(path: string): Promise<readonly string[]> {
+export async function checkInit(path: string, purpose: 'start' | 'check'): Promise<readonly string[]> {
   const program = programFile('operator/init/check-main');
-  const child = spawn(process.execPath, hardened([program, path]), {
+  const child = spawn(process.execPath, hardened([program, path, purpose]), {
     env: childEnvironment(),
     stdio: ['inherit', 'pipe', 'inherit'],
   });

@@ -35,10 +35,11 @@ import { checkInit } from './init-check.ts';
  */
 export async function checkEveryStart(
   settings: Settings,
+  purpose: 'start' | 'check' = 'start',
 ): Promise<{ readonly initFiles: readonly string[] }> {
   refuseDevelopmentData(settings);
   findTemporaryFolder();
-  const initFiles = settings.init === null ? [] : await checkInit(settings.init);
+  const initFiles = settings.init === null ? [] : await checkInit(settings.init, purpose);
   refuseSealOfOtherVersion(settings.seal);
   if (settings.store !== null) checkNodeStart(settings);
   if (isNewServer(settings)) {

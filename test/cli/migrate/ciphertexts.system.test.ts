@@ -191,6 +191,33 @@ test('every file that is only partly understood is named, and its other cipherte
   assert.match(output, /^19 ciphertexts decrypt here/m);
 });
 
+test('a file with ciphertexts that an editor has converted is named, with exit code 3', async () => {
+  const sops = sopsFile({ arn: keyHere, enc: await encrypt() });
+  const shell = `LKSHELL1\n${await encrypt()}\nSalted__`;
+  const instruction = JSON.stringify({ 'x-amz-wrap-alg': 'kms', 'x-amz-key-v2': await encrypt() });
+  const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le');
+  const converted = {
+    'sops-utf-16le': utf16(sops),
+    'sops-utf-16be': utf16(sops).swap16(),
+    'sops-no-mark': utf16(sops).subarray(2),
+    'instruction-utf-16': utf16(instruction),
+    'shell-crlf': shell.replaceAll('\n', '\r\n'),
+    'shell-mark': `\ufeff${shell}`,
+  };
+  mkdirSync(join(folder, 'converted'));
+  for (const [name, content] of Object.entries({ ...converted, clean: sops, notes: utf16('Köln') }))
+    write(`converted/${name}`, content);
+
+  assert.deepEqual(await report(3, ['converted', ...mapping]), {
+    adopted: 1,
+    alreadyOpen: 0,
+    'not-understood': Object.keys(converted)
+      .map((name) => `converted/${name}`)
+      .sort(),
+    skipped: ['converted/notes'],
+  });
+});
+
 test('a file that its client could not open is not adopted, so that the advice can be followed', async () => {
   const named = await createKey(old);
   const alias = named.replace(/key\/.*/, 'alias/app');

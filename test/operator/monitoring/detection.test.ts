@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { rootCertificates } from 'node:tls';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { DAY_MS } from '../../../src/base/clock.ts';
@@ -142,6 +143,28 @@ test('a short-lived certificate is reported only when its renewal is overdue', (
     [isReported(-4, 2), isReported(-5, 1), isReported(-300, 15), isReported(-300, 13)],
     [false, true, false, true],
   );
+});
+
+test('a certificate or key in the wrong form is refused with its file and the cause', async (t) => {
+  const folder = await temporaryFolder(t);
+  const [cert, key] = [certificate({}), privateKey.export({ type: 'pkcs8', format: 'pem' })];
+  const encrypted = (type: 'pkcs8' | 'sec1') =>
+    privateKey.export({ type, format: 'pem', cipher: 'aes-128-cbc', passphrase: 'word' });
+  for (const [certContent, keyContent, expected] of [
+    [new X509Certificate(cert).raw, key, /\/cert is not PEM text. If it is DER, convert it/],
+    [cert, privateKey.export({ type: 'pkcs8', format: 'der' }), /\/key is not PEM text/],
+    [`${rootCertificates[0]}\n${cert}`, key, /the chain in \S+\/cert is in the wrong order/],
+    [cert, encrypted('pkcs8'), /the key in \S+\/key is encrypted/],
+    [cert, encrypted('sec1'), /the key in \S+\/key is encrypted/],
+    [key, cert, /\/cert has no certificate in PEM/],
+    [cert.slice(0, 200), key, /\/cert has a damaged certificate/],
+    [rootCertificates[0] ?? '', key, /\/key does not contain the key of the certificate/],
+  ] as const) {
+    writeFileSync(`${folder}/cert`, certContent);
+    writeFileSync(`${folder}/key`, keyContent);
+    const source = serverFiles('--tls', `${folder}/cert`, `${folder}/key`);
+    assert.throws(() => source.check(source.read()), expected);
+  }
 });
 
 test('a certificate is not loaded with an empty key file, or with a key of another algorithm', async (t) => {

@@ -11,6 +11,7 @@ import { usersOf } from '../../../src/cli/commands/audit/who.ts';
 import type { EncodedEvent, JournalEntry } from '../../../src/platform/audit/contract.ts';
 import { readJournalFiles } from '../../../src/platform/audit/journal/read-files.ts';
 import { openSqliteStore } from '../../../src/platform/database/sqlite/store.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { openJournal, type TestJournal } from '../../support/journal.ts';
 import { collect, event, keyArn, NODE, temporaryFolder } from './sample.ts';
 
@@ -205,6 +206,31 @@ describe('lockholm audit', () => {
     ]) {
       await assert.rejects(shown(wrong), { name: 'Failure', exitCode: 2 });
     }
+  });
+
+  it('--since and --until take ISO 8601 in UTC or an age, and an empty search names its range', async (t) => {
+    const { folder } = await data(t);
+    const run = (...args: string[]) =>
+      lockholm(['audit', ...args, '--data', folder], { env: { TZ: 'Asia/Tokyo' } });
+    assert.equal((await tail(folder, { since: '2026-11-24', until: '2026-11-24' })).lines.length, 4);
+    const withoutZone = await run('tail', '--since', '2026-11-24T02:00', '--until', '2026-11-24T04:00+01:00');
+    assert.equal(withoutZone.stdout.trim().split('\n').length, 2);
+
+    const forms = /takes a date such as 2026-11-24 .* UTC .* or an age/;
+    for (const wrong of ['05.01.2027', '01/05/2027', '7', '2027-02-30', 'Jan 5 2027', '2027-01-05 12:00', ''])
+      for (const options of [{ since: wrong }, { until: wrong }])
+        await assert.rejects(tail(folder, options), { exitCode: 2, message: forms });
+    await assert.rejects(tail(folder, { since: '2026-11-25', until: '2026-11-24' }), /is later than --until/);
+    const refused = await run('who', 'alias/payroll', '--since', '05.01.2027');
+    assert.equal(refused.code, 2);
+    assert.match(refused.stderr, forms);
+
+    const day = ['--since', '2026-11-25', '--until', '2026-11-25'];
+    const range = /from 2026-11-25T00:00:00.000Z until 2026-11-25T23:59:59.999Z/;
+    assert.match((await run('who', 'alias/payroll', ...day)).stdout, range);
+    const empty = await run('tail', '--json', ...day);
+    assert.deepEqual([empty.code, empty.stdout], [0, '']);
+    assert.match(empty.stderr, range);
   });
 
   it('tail follows new events', async (t) => {

@@ -63,3 +63,13 @@ test('an unexpected decision exits with 1; a malformed document exits with 2 aft
   assert.equal(absent.code, 2);
   assert.match(absent.stderr, /nowhere.jsonl/);
 });
+
+test('a file without a document exits with 2, even beside another file', async () => {
+  await writeFile(join(folder, 'one.jsonl'), JSON.stringify({ request, policies: {} }));
+  await writeFile(join(folder, 'empty.jsonl'), '');
+  for (const command of ['lockholm policy decide one.jsonl empty.jsonl', 'echo | lockholm policy decide']) {
+    const { code, stderr } = await run(command);
+    assert.equal(code, 2);
+    assert.match(stderr, /no document to evaluate in (?:empty.jsonl|standard input)\./);
+  }
+});

@@ -5,7 +5,7 @@
  * The files are therefore read every two seconds. A valid new version is used for new connections. If the new
  * version is invalid, the previous one stays in use, and `rejection` gives the reason.
  */
-import { createPublicKey, X509Certificate } from 'node:crypto';
+import { createPublicKey } from 'node:crypto';
 import { createSecureContext, getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../errors.ts';
@@ -139,14 +139,42 @@ export const certificateFiles = (
   name,
   read: () => ({ cert: readPemFile(certPath), key: readPemFile(keyPath) }),
   check(certificate) {
-    const { cert, key } = certificate;
-    // Throws if one of them is not PEM, or the key belongs to another certificate.
+    requireMatchingKey(certificate, certPath, keyPath);
+    // OpenSSL has further rules, such as a minimum size of keys.
     createSecureContext(certificate);
-    // `createSecureContext` accepts an empty key, and a key of another algorithm. Both occur midway through a
-    // renewal, so compare the key with the certificate here.
-    const block = key.split(/(?=-----BEGIN )/).find((each) => each.includes('PRIVATE KEY-----'));
-    if (block === undefined || !createPublicKey(block).equals(new X509Certificate(cert).publicKey))
-      throw new Error('the key file does not contain the key of the certificate');
-    return new Validity(cert, purpose);
+    return new Validity(certificate.cert, purpose);
   },
 });
+
+/**
+ * Throws unless the key belongs to the first certificate. `createSecureContext` names neither the file nor
+ * the cause. It also accepts an empty key, and a key of another algorithm, which occur during a renewal.
+ */
+function requireMatchingKey({ cert, key }: TlsCertificate, certPath: string, keyPath: string): void {
+  const chain = parseOrThrow(() => certificatesIn(cert), `${certPath} has a damaged certificate`);
+  if (chain.length === 0) throw new Error(`${certPath} has no certificate in PEM`);
+  const block = key.split(/(?=-----BEGIN )/).find((each) => each.includes('PRIVATE KEY-----'));
+  if (block === undefined) throw new Error(`${keyPath} has no private key in PEM`);
+  if (/BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(block))
+    throw new Error(
+      `the key in ${keyPath} is encrypted. Write a copy without a passphrase with openssl pkey`,
+    );
+  const publicKey = parseOrThrow(
+    () => createPublicKey(block),
+    `the key in ${keyPath} is damaged, or is not in a format of OpenSSL`,
+  );
+  const position = chain.findIndex((each) => publicKey.equals(each.publicKey));
+  if (position < 0) throw new Error(`${keyPath} does not contain the key of the certificate in ${certPath}`);
+  if (position > 0)
+    throw new Error(
+      `the chain in ${certPath} is in the wrong order. Put the certificate for the key first, and then its issuers`,
+    );
+}
+
+function parseOrThrow<T>(parse: () => T, problem: string): T {
+  try {
+    return parse();
+  } catch (cause) {
+    throw new Error(problem, { cause });
+  }
+}

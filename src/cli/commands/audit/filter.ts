@@ -12,16 +12,16 @@ import {
   parseEnvelope,
   parseEvent,
 } from '@lockholm/audit-verifier/log/entry';
-import { DAY_MS, parseIsoDate } from '@lockholm/base/clock';
 import { accountInArn, parseKeyId } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
-import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { Failure } from '../../terminal/failure.ts';
 import { callerMatcher } from './callers.ts';
 import { readJournal } from './journal.ts';
 import { createResourceMatcher, type ResourceMatcher } from './named-keys.ts';
+import { type Period, type PeriodOptions, periodOf } from './period.ts';
 
-export interface FilterOptions {
+export interface FilterOptions extends PeriodOptions {
   readonly account?: string;
   /** A key, alias, bucket or object. */
   readonly key?: string;
@@ -30,10 +30,6 @@ export interface FilterOptions {
   readonly operatorCredential?: string;
   /** A person's name, an account's id, a user or a role. */
   readonly who?: string;
-  readonly since?: string;
-  readonly until?: string;
-  /** A day in UTC, instead of `since` and `until`. */
-  readonly day?: string;
 }
 
 export interface Filter {
@@ -46,13 +42,10 @@ export interface Filter {
   readonly requireKnown: () => Promise<void>;
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS };
-const AGO = /^([0-9]{1,9})([smhd])$/;
-
 /** Builds a filter from the options. Rejects with a Failure for an invalid option or an unknown alias. */
 export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
   const { account, key, operatorCredential, who } = options;
-  const period = timesOf(options, now);
+  const period = periodOf(options, now);
   const keys = key === undefined ? undefined : await createResourceMatcher(data, key);
   const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
   const matches = (entry: JournalEntry): boolean => {
@@ -72,7 +65,7 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
   return { since: period.since, matches, requireKnown: () => requireKnown(data, options, keys) };
 }
 
-const isOutsidePeriod = (time: number, { since, until }: Times): boolean =>
+const isOutsidePeriod = (time: number, { since, until }: Period): boolean =>
   (since !== undefined && time < since) || (until !== undefined && time > until);
 
 const matchesOperatorCredential = (entry: JournalEntry, id: string | undefined): boolean =>
@@ -133,34 +126,4 @@ async function requireKnown(
   const unknown = known.find(({ isKnown }) => !isKnown);
   if (unknown !== undefined)
     throw new Failure(`The audit log has no event of the ${unknown.what}${unknown.hint}.`);
-}
-
-interface Times {
-  readonly since: number | undefined;
-  readonly until: number | undefined;
-}
-
-export function timesOf({ since, until, day }: FilterOptions, now: number): Times {
-  if (day === undefined)
-    return { since: parseTime('--since', since, now), until: parseTime('--until', until, now) };
-  if (since !== undefined || until !== undefined)
-    throw new Failure('--day cannot be combined with --since or --until.', EXIT_USAGE);
-  const today = now - (now % DAY_MS);
-  const days = new Map(Object.entries({ today, yesterday: today - DAY_MS }));
-  const start = days.get(day) ?? (day.includes('T') ? undefined : parseIsoDate(day));
-  if (start === undefined)
-    throw new Failure(`--day takes today, yesterday or a date such as 2026-11-24, not ${day}.`, EXIT_USAGE);
-  return { since: start, until: start + DAY_MS - 1 };
-}
-
-/** Parses an absolute time, or an age such as `15m`, `2h` or `7d`, to milliseconds since the epoch. */
-export function parseTime(option: string, text: string | undefined, now: number): number | undefined {
-  if (text === undefined) return undefined;
-  const [, count, unit = ''] = AGO.exec(text) ?? [];
-  const time = count === undefined ? Date.parse(text) : now - Number(count) * (UNIT_MS[unit] ?? 0);
-  if (!Number.isNaN(time)) return time;
-  throw new Failure(
-    `${option} takes a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d. Not ${text}.`,
-    EXIT_USAGE,
-  );
 }

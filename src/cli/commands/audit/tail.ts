@@ -18,11 +18,13 @@ import { actsAsTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
+import { printNotice } from '../../terminal/output.ts';
 import { warnIfSeveralPeople } from './callers.ts';
 import { readFromCursor } from './cursor.ts';
 import { type Filter, type FilterOptions, makeFilter } from './filter.ts';
 import { lastEntries, readJournal } from './journal.ts';
 import { eventLine } from './line.ts';
+import { describePeriod, periodOf, TIME_FORMS } from './period.ts';
 import { TenantLog } from './tenant-log.ts';
 
 export interface Output {
@@ -42,11 +44,11 @@ const defineCommand = (audit: Command) =>
         .description(`Show the last ${LIMIT} events, or all events since a given time`)
         .option('-f, --follow', 'keep printing new events until interrupted')
         .option('-n, --limit <count>', 'show at most this many of the most recent events')
+        .option('--since <time>', `the start of the period: ${TIME_FORMS}`)
         .option(
-          '--since <time>',
-          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
+          '--until <time>',
+          'the end of the period, in the same form as --since; a date includes that day',
         )
-        .option('--until <time>', 'the end of the period, in the same form as --since')
         .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
         .option('--account <account>', 'show only the events of this account')
         .option(
@@ -82,16 +84,21 @@ export function registerTail(audit: Command): void {
 /** Prints the matching events to `out`, one per line. With `json`, they are CloudTrail records. */
 export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
   const limit = parseLimit(options);
-  if (await actsAsTenant(options)) return tailAsTenant(options, limit, out, interrupt);
-  await addJournalAdvice(() => tailAsOperator(options, limit, out, interrupt));
+  const period = describePeriod(periodOf(options, Date.now()));
+  const printed = (await actsAsTenant(options))
+    ? await tailAsTenant(options, limit, out, interrupt)
+    : await addJournalAdvice(() => tailAsOperator(options, limit, out, interrupt));
+  if (printed === 0 && !options.follow && options.cursor === undefined && !interrupt.aborted)
+    printNotice(`The log has no such event ${period}.`);
 }
 
+/** Prints events from the data folder, and returns their number. */
 async function tailAsOperator(
   options: TailOptions,
   limit: number | undefined,
   out: Output,
   interrupt: AbortSignal,
-): Promise<void> {
+): Promise<number> {
   const { data, cursor, follow = false } = options;
   const show = (entry: JournalEntry) =>
     options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
@@ -105,10 +112,12 @@ async function tailAsOperator(
   const filter = await makeFilter(data, options, Date.now());
   if (cursor !== undefined) {
     const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
-    return readFromCursor({ data, path: cursor, follow, interrupt, handle, flush: () => flush(out) });
+    await readFromCursor({ data, path: cursor, follow, interrupt, handle, flush: () => flush(out) });
+    return printed;
   }
   for await (const entry of selectEntries(options, filter, limit, interrupt)) await print(entry);
   if (printed === 0 && !follow) await filter.requireKnown();
+  return printed;
 }
 
 /** Yields the last `limit` matching entries, or all of them. With `--follow`, it then yields new entries. */
@@ -135,23 +144,27 @@ async function* selectEntries(
     if (isShown(entry)) yield entry;
 }
 
+/** Prints events from the API, and returns their number. */
 async function tailAsTenant(
   options: TailOptions,
   limit: number | undefined,
   out: Output,
   interrupt: AbortSignal,
-): Promise<void> {
+): Promise<number> {
   if (options.cursor !== undefined)
     throw new Failure('--cursor needs the data folder. With a profile, use --since or --follow.', EXIT_USAGE);
   const log = await TenantLog.open(options);
   const watch = warnIfSeveralPeople(options.who);
+  let printed = 0;
   const print = (event: LogEvent) => {
+    printed += 1;
     watch(event);
     return writeLine(out, options.json ? printableJson(JSON.parse(event.Record)) : eventLine(event));
   };
   for await (const event of limit === undefined ? log.remaining(interrupt) : await log.last(limit))
     await print(event);
   if (options.follow) for await (const event of log.follow(interrupt)) await print(event);
+  return printed;
 }
 
 async function writeLine(out: Output, line: string): Promise<void> {
@@ -172,9 +185,9 @@ function parseLimit({ limit, since, day }: TailOptions): number | undefined {
 }
 
 /** Runs `read`, and converts a JournalError to a Failure with advice for the operator. */
-export async function addJournalAdvice(read: () => Promise<void>): Promise<void> {
+export async function addJournalAdvice<T>(read: () => Promise<T>): Promise<T> {
   try {
-    await read();
+    return await read();
   } catch (error) {
     if (!(error instanceof JournalError)) throw error;
     const next =

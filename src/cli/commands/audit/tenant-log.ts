@@ -11,8 +11,9 @@ import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { loadProfile, type ProfileOptions } from '../../client/api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { isSsoUserName } from './callers.ts';
-import { type FilterOptions, timesOf } from './filter.ts';
+import type { FilterOptions } from './filter.ts';
 import { loggedSubject } from './named-keys.ts';
+import { periodOf } from './period.ts';
 
 const PAGE = 1000;
 const POLL_MS = 2000;
@@ -41,7 +42,7 @@ export class TenantLog {
     const { account, key, event, id, operatorCredential, who } = options;
     if (account !== undefined)
       throw new Failure("A profile reads its own account's log. Leave out --account.", EXIT_USAGE);
-    const { since, until } = timesOf(options, Date.now());
+    const { since, until } = periodOf(options, Date.now());
     const profile = await loadProfile(options);
     const client = new ApiClient(profile, options);
     const search = {

@@ -15,11 +15,12 @@ import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
-import { print, printJson, printTable } from '../../terminal/output.ts';
+import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
 import { isSsoUserName, warnIfSeveralPeople } from './callers.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { readJournal } from './journal.ts';
 import { originLabel } from './line.ts';
+import { describePeriod, periodOf, TIME_FORMS } from './period.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
 
@@ -56,11 +57,11 @@ const defineCommand = (audit: Command) =>
         )
         .option('--who <name>', `show only the calls of an SSO user, ${PERSON_HELP}`)
         .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
+        .option('--since <time>', `the start of the period: ${TIME_FORMS}`)
         .option(
-          '--since <time>',
-          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
+          '--until <time>',
+          'the end of the period, in the same form as --since; a date includes that day',
         )
-        .option('--until <time>', 'the end of the period, in the same form as --since')
         .option('--account <account>', 'show only the calls of this account'),
     ),
   );
@@ -70,11 +71,14 @@ export type WhoOptions = OptionsOf<typeof defineCommand, 'account' | 'since' | '
 
 export function registerWho(audit: Command): void {
   defineCommand(audit).action(async (key, { json, ...options }) => {
+    const period = describePeriod(periodOf(options, Date.now()));
     const users = await usersOf({ ...options, key });
     if (json) printJson({ Users: users });
-    else if (users.length === 0)
-      print(`The log has no such call on ${key}. It does not list requests that failed authentication.`);
-    else printTable(HEAD, users.map(cells));
+    else if (users.length > 0) printTable(HEAD, users.map(cells));
+    if (users.length > 0) return;
+    (json ? printNotice : print)(
+      `The log has no such call on ${key} ${period}. It does not list requests that failed authentication.`,
+    );
   });
 }
 

@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { PendingRestore, RestoreResult } from '@lockholm/backup/restore';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { parseIsoDate } from '@lockholm/base/clock';
 import { printable } from '@lockholm/base/text/printable';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
@@ -161,8 +162,8 @@ function toJson(result: RestoreResult, data: string) {
 
 /** Parses the value of `--at` into milliseconds since the epoch. Throws InvalidArgumentError. */
 export function parseInstant(given: string): number {
-  const time = Date.parse(given);
-  if (/^\d{4}-\d\d-\d\dT[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.test(given) && Number.isFinite(time)) return time;
+  const time = parseIsoDate(given);
+  if (time !== undefined && /(?:Z|[+-]\d\d:\d\d)$/.test(given)) return time;
   throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 

@@ -39,7 +39,7 @@ export function registerCustodians(program: Command): void {
 }
 
 /** Reads the YAML file, and returns its content as JSON. The server validates the rules. */
-async function readRules(path: string): Promise<string> {
+export async function readRules(path: string): Promise<string> {
   const document = parseYamlDocument(await readText(path));
   const [error] = document.errors;
   if (error !== undefined) throw new Failure(`${path} is not YAML: ${error.message.split(':\n')[0]}`);

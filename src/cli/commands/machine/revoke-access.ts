@@ -20,7 +20,7 @@ import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';
 import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
-import { parseTime } from '../audit/filter.ts';
+import { parseTime, TIME_FORMS } from '../audit/period.ts';
 import { showUses } from './uses.ts';
 
 export function registerRevokeAccess(parent: Command, settingsFor: (flags: Flags) => Settings): void {
@@ -30,10 +30,7 @@ export function registerRevokeAccess(parent: Command, settingsFor: (flags: Flags
     .description(
       'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',
     )
-    .option(
-      '--since <time>',
-      'the earliest time at which the intrusion may have started, such as 2026-11-24T12:00:00Z, 2h or 7d',
-    )
+    .option('--since <time>', `the earliest time at which the intrusion may have started: ${TIME_FORMS}`)
     .option('--key <id>', 'show only this key, with each signature and the totals of its other uses')
     .option('--dry-run', 'show which keys were used, without revoking access');
   addServerOptions(command).action(async ({ data, json, since, key: Key, dryRun }, self) => {

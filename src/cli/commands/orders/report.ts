@@ -1,5 +1,6 @@
 /** `lockholm orders report`: counts legal orders by jurisdiction and outcome, for a transparency report. */
 
+import { parseIsoDate } from '@lockholm/base/clock';
 import type { OrderDescription } from '@lockholm/operator/orders/operations/describe-orders';
 import { type Command, InvalidArgumentError } from 'commander';
 import { addServerOptions } from '../../program/program.ts';
@@ -26,10 +27,12 @@ export function registerReport(orders: Command): void {
     .description('Count the orders by jurisdiction and outcome, for a transparency report')
     .option('--from <day>', 'count only orders opened on or after this date (UTC)', parseDay)
     .option('--to <day>', 'count only orders opened on or before this date (UTC)', parseDay);
-  addServerOptions(command).action(async ({ data, json, from = '', to = '9999' }) => {
+  addServerOptions(command).action(async ({ data, json, from, to }) => {
     const all = (await listOrders(data)).Orders.filter(
-      ({ Opened }) => Opened >= from && Opened.slice(0, 10) <= to,
+      ({ Opened }) => Opened >= (from ?? '') && Opened.slice(0, 10) <= (to ?? '9999'),
     );
+    if (all.length === 0 && (from ?? to) !== undefined)
+      printNotice(`No order was opened from ${from ?? 'the first day'} through ${to ?? 'today'}, in UTC.`);
     const ByJurisdiction = [...Map.groupBy(all, ({ Jurisdiction }) => Jurisdiction)].map(
       ([Jurisdiction, some]) => ({
         Jurisdiction,
@@ -55,7 +58,7 @@ export function registerReport(orders: Command): void {
 }
 
 function parseDay(text: string): string {
-  if (new Date(text).toJSON()?.slice(0, 10) !== text)
+  if (text.includes('T') || parseIsoDate(text) === undefined)
     throw new InvalidArgumentError('Write a day as 2027-03-01.');
   return text;
 }

@@ -28,11 +28,11 @@ export function registerDecide(policy: Command): void {
       'after',
       `
 Prints one JSON line for each document: the decision and the statements behind it. Needs no server.
-Exit code: 0; 1 if a decision is not the one that the document expects ("expect"); 2 if a document is malformed.
+Exit code: 0; 1 if a decision is not the one that the document expects ("expect"); 2 if a document is malformed, or a file has none.
 The form of a document: schemas/policy-decision-case.json and docs/identity/policy-testing.md.`,
     )
     .action(async (files) => {
-      await decideAll((files.length === 0 ? ['-'] : files).map(open), process.stdout);
+      await decideAll(files.length === 0 ? ['-'] : files, process.stdout);
     });
 }
 
@@ -49,30 +49,34 @@ interface Source {
 const open = (name: string): Source =>
   name === '-' ? { name: 'standard input', stream: process.stdin } : { name, stream: createReadStream(name) };
 
-async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
+/** Yields the lines that are not blank. Throws Failure if there is none, which must not pass as success. */
+async function* documentsOf({ name, stream }: Source): AsyncGenerator<{ line: string; at: string }> {
+  let number = 0;
+  let isEmpty = true;
   try {
-    yield* readTextLines(stream, name);
+    for await (const line of readTextLines(stream, name)) {
+      number++;
+      if (line.trim() === '') continue;
+      isEmpty = false;
+      yield { line, at: `${name}:${number}` };
+    }
   } catch (error) {
     if (error instanceof TextFileError) throw error;
     throw new Failure(`Cannot read ${name}: ${messageOf(error)}`, EXIT_USAGE);
   }
+  if (isEmpty) throw new Failure(`There is no document to evaluate in ${name}.`, EXIT_USAGE);
 }
 
 /** Evaluates every document, even after a malformed document, and fails only at the end. */
-async function decideAll(sources: readonly Source[], out: { write(text: string): unknown }): Promise<void> {
+async function decideAll(names: readonly string[], out: { write(text: string): unknown }): Promise<void> {
   let malformed = 0;
   let unexpected = 0;
-  for (const source of sources) {
-    let number = 0;
-    for await (const line of linesOf(source)) {
-      number++;
-      if (line.trim() === '') continue;
+  for (const name of names) {
+    for await (const { line, at } of documentsOf(open(name))) {
       const result = decideLine(line);
       if ('error' in result) malformed++;
       else if (result.expected !== undefined && result.expected !== result.decision) unexpected++;
-      out.write(
-        `${JSON.stringify('error' in result ? { ...result, at: `${source.name}:${number}` } : result)}\n`,
-      );
+      out.write(`${JSON.stringify('error' in result ? { ...result, at } : result)}\n`);
     }
   }
   if (malformed > 0) throw new Failure(`${malformed} malformed: see "error" above.`, EXIT_USAGE);
