@@ -237,6 +237,16 @@ groups:
           description: The cluster’s owner copies its secrets file to the recovery folder or off the machine, checks the copy with
             `lockholm key-store drill`, and records it with the command that `lockholm status` shows. The clusters of
             other tenants are listed there too, but raise no alert.
+      - alert: LockholmHsmReverted
+        expr: lockholm_problem{kind="HsmReverted"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The HSMs of a cluster were reverted to an earlier state, and have lost later users and keys.
+          description: Find out who reverted their machine. Inform the tenant, who restores the HSMs or accepts their state with
+            the command that `lockholm status` shows. Until then, the cluster’s backups are kept, and its key store
+            takes no new keys.
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m

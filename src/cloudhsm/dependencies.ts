@@ -16,6 +16,7 @@ import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { BackupView } from '@lockholm/platform/service/platform';
 import type { Images } from './images/image-tracker.ts';
+import type { Reverts } from './images/reverts.ts';
 import type { StoredLists } from './key-lists/stored-lists.ts';
 import type { ClusterEvents } from './model/audit-events.ts';
 import type { Backups } from './model/backup-lookup.ts';
@@ -46,6 +47,7 @@ export interface CloudHsm {
   readonly host: HsmHosts;
   /** The clusters' images in the server's backup. */
   readonly images: Images;
+  readonly reverts: Reverts;
   /** The key lists of backups and images. */
   readonly lists: StoredLists;
   /** The custom key stores of KMS, whose keys must not be lost. */

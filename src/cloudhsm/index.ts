@@ -97,7 +97,12 @@ export {
   markHsmMachineLost,
   removeHsmMachine,
 } from './operations/machines/manage.ts';
-export { describeKeyBackup, markHsmLost, restoreHsm } from './operations/machines/recovery.ts';
+export {
+  acceptRevertedHsms,
+  describeKeyBackup,
+  markHsmLost,
+  restoreHsm,
+} from './operations/machines/recovery.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';

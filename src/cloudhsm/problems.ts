@@ -100,6 +100,15 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         'and records it with the command that `lockholm status` shows. The clusters of other tenants are listed there too, but raise no alert.',
       detect: (_, inventory) => inventory?.uncopiedSecrets,
     },
+    HsmReverted: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'The HSMs of a cluster were reverted to an earlier state, and have lost later users and keys.',
+      advice:
+        'Find out who reverted their machine. Inform the tenant, who restores the HSMs or accepts their state with the command that `lockholm status` shows. ' +
+        'Until then, the cluster’s backups are kept, and its key store takes no new keys.',
+      detect: (_, inventory) => listed(inventory?.reverted),
+    },
     DeviceUnusable: {
       level: 'critical',
       minutes: 2,

@@ -15,6 +15,7 @@ import { handlersOf } from '@lockholm/platform/service/jobs';
 import type { Platform, ServiceSettings } from '@lockholm/platform/service/platform';
 import type { CloudHsm } from './dependencies.ts';
 import { Images } from './images/image-tracker.ts';
+import { Reverts } from './images/reverts.ts';
 import { StoredLists } from './key-lists/stored-lists.ts';
 import { backUpDaily, destroyBackup, expireBackups, makeBackup } from './lifecycle/backup-jobs.ts';
 import { finishCreation, finishDeletion, finishInitialization, removeHsm } from './lifecycle/jobs.ts';
@@ -66,15 +67,18 @@ export function bindCloudHsm({
 }: CloudHsmParts) {
   const lists = new StoredLists(rows);
   const clusters = new Clusters(rows);
+  const backups = new Backups(rows);
+  const reverts = new Reverts({ host, backups, lists });
   const cloudHsm: CloudHsm = {
     rows,
     ledger,
     clusters,
-    backups: new Backups(rows),
+    backups,
     serverBackups: backup,
     isSuspendedByOperator: backup.isSuspendedByOperator,
     host,
-    images: new Images({ host, clock, clusters, keyStores, lists }),
+    images: new Images({ host, clock, clusters, keyStores, lists, reverts }),
+    reverts,
     lists,
     keyStores,
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },

@@ -8,6 +8,7 @@ import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError } from '@lockholm/base/errors';
 import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
 import {
+  acceptRevertedHsms,
   addHsmMachine,
   cloudHsmService,
   declareHsmMachine,
@@ -179,6 +180,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     markHsmMachineLost,
     markHsmLost,
     restoreHsm,
+    acceptRevertedHsms,
     describeKeyBackup,
     getHsmImage,
     adoptCiphertext,
@@ -239,6 +241,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     MarkHsmMachineLost: 'none',
     MarkHsmLost: 'none',
     RestoreHsm: 'none',
+    AcceptRevertedHsms: 'none',
     DescribeKeyBackup: 'metadata',
     // Reading an image (a backup of an HSM cluster) needs its owner's recovery key and the code that unlocks
     // the HSMs. The report already covers that case for the backup itself.
@@ -272,6 +275,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     AcknowledgeKeyLoss: 'allowed',
     SecureAccount: 'allowed',
     RemovePerson: 'allowed',
+    AcceptRevertedHsms: 'allowed',
     MarkHsmLost: 'allowed',
     MarkHsmMachineLost: 'allowed',
   },

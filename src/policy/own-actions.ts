@@ -50,6 +50,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   ListCopyMarks: 'ordinary',
 
   // HSM machines and their recovery. An HSM image is a backup with the keys of a CloudHSM cluster.
+  AcceptRevertedHsms: 'administrative',
   AddHsmMachine: 'administrative',
   DeclareHsmMachine: 'administrative',
   GetHsmImage: 'administrative',

@@ -74,12 +74,12 @@ test('if an HSM or its host dies just after a key was created, the old image doe
     const host = {
       state: () => state,
       status: () => status && { hsmId: 'hsm', ...status },
-      listsKeys: () => true,
       call: () => Promise.reject(new HsmError('unavailable', 'gone')),
     };
     const parts = {
       host,
       images: {},
+      reverts: { find: async () => ({ reverted: new Map(), isSuspected: false }) },
       keyStores: { all: async () => [] },
       lists: { read: async () => undefined },
       rows: { scanPastDamage: async () => [{ value }] },

@@ -15,6 +15,7 @@ import { addBackupOptions } from '../../src/cli/commands/machine/tenant/options.
 import { planMachineRestore } from '../../src/cli/commands/machine/tenant/restore.ts';
 import { formatSecrets, type StoreSecrets, secretsFileName } from '../../src/cli/terminal/secrets-file.ts';
 import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
+import { headerOfBackup } from '../../src/keys/hsm/host.ts';
 import { tenantMachineId } from '../../src/keys/hsm-host/tenant-machine-id.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { developmentSample } from '../support/development-hosts.ts';
@@ -29,7 +30,9 @@ const account = parseAccountId('111122223333') ?? assert.fail();
 const [identity = ''] = identitiesIn(vectors.recoveryKey);
 const Recipient = await recipientOf(identity);
 const Part = Buffer.from(vectors.image, 'base64');
-const backup = checkBackup(Buffer.from((await decryptBytes(identity, Part)) ?? []), vectors.unlockCode);
+const blob = Buffer.from((await decryptBytes(identity, Part)) ?? []);
+const backup = checkBackup(blob, vectors.unlockCode);
+const header = headerOfBackup(blob) ?? assert.fail();
 const survivor = { HsmId: 'hsm-a', State: 'ACTIVE', AvailabilityZone: 'a', EniIp: '127.0.0.1' } as const;
 const machine = hsmMachine({
   MachineId: 'other',
@@ -209,7 +212,7 @@ test('a cluster from a tenant’s machine is not restored onto the server', asyn
 test('a restore asks before it passes over a backup that has further keys, and a drill reports it', async (t) => {
   const { run, answers, image, calls } = setUp(t);
   answers.GetHsmImage = {
-    Image: { ...image, Target: 'machine', Part: Buffer.alloc(0), MissingKeys: 0 },
+    Image: { ...image, Target: 'machine', Part: header, MissingKeys: 0 },
     UnreadBackupId: 'backup-33333333333',
     KeyIds: [],
     NewerKeyIds: [],
@@ -229,7 +232,7 @@ test('a restore asks before it passes over a backup that has further keys, and a
 test('a restore names the keys whose deletion could still be cancelled, before it loses them', async (t) => {
   const { run, restore, answers, image, calls } = setUp(t);
   const report = {
-    Image: { ...image, Target: 'machine', Part: Buffer.alloc(0), MissingKeys: 0 },
+    Image: { ...image, Target: 'machine', Part: header, MissingKeys: 0 },
     KeyIds: [],
     NewerKeyIds: [],
     HsmMissingKeyIds: [],

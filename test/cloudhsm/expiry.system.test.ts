@@ -14,6 +14,7 @@ import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
 import { deleteHsm } from '../../src/cloudhsm/operations/delete-hsm.ts';
 import { getHsmImage } from '../../src/cloudhsm/operations/machines/get-hsm-image.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
+import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { newCall } from '../support/calls.ts';
 import { ADMIN } from '../support/cloudhsm.ts';
@@ -200,10 +201,18 @@ test('the last HSM is not deleted while it is locked, even if its host has recor
   await assert.rejects(hsm.call('DeleteHsm', { ClusterId: id, HsmId: last.id }), /Unlock it first/);
 });
 
+/** Makes the HSMs fail to list their keys. */
+function failKeyLists(t: TestContext): void {
+  const call = parts.host.call.bind(parts.host);
+  t.mock.method(parts.host, 'call', (...given: Parameters<typeof call>) =>
+    given[0] === 'listKeys' ? Promise.reject(new HsmError('unavailable', 'no answer')) : call(...given),
+  );
+}
+
 test('an HSM that cannot be backed up is not deleted while the other HSMs are not checked', async (t) => {
   const { setState } = await createKey();
   t.after(() => setState('PendingDeletion'));
-  t.mock.method(parts.host, 'listsKeys', () => false);
+  failKeyLists(t);
   const stored = await readCluster();
   const [serving = assert.fail()] = stored.value.hsms;
   const stopped = { ...serving, id: 'hsm-22222222222' };
@@ -226,7 +235,7 @@ test('no backup expires while the HSMs are not checked and the newest list is da
   t.after(() =>
     hsm.store.commit({ delete: [{ table: intact.table, id: list, version: intact.version + 1 }] }),
   );
-  t.mock.method(parts.host, 'listsKeys', () => false);
+  failKeyLists(t);
   await expireBackups({ ...PLACE, clusterId: id }, hsm.clock.now() + 8 * DAY_MS, parts);
   assert.equal(await backupsWith(handle), 1);
 });

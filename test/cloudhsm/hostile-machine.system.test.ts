@@ -70,12 +70,17 @@ for (const name of ['csr', 'clusterCertificate', 'trustAnchor', 'certificate'])
 
 test("a backup's hash has the size of a hash", async (t) => {
   const { parts, lead } = await start(t, {
-    backup: () => ({ size: 1, sha256: Buffer.from(LONG), keys: 0, hostOpens: false }),
+    backupWithKeys: () => ({
+      size: 1,
+      sha256: Buffer.from(LONG),
+      keys: 0,
+      hostOpens: false,
+      handles: Buffer.alloc(0),
+    }),
   });
   lead();
-  await assert.rejects(parts.host.call('backup', { hsmId, backupId: 'backup-aaaaaaaaaaa' }), {
-    code: 'unavailable',
-  });
+  const request = { hsmId, backupId: 'backup-aaaaaaaaaaa', keepsFolder: false };
+  await assert.rejects(parts.host.call('backupWithKeys', request), { code: 'unavailable' });
 });
 
 test('copies of a key in one page are recorded once', async (t) => {

@@ -36,6 +36,7 @@ async function run(
       whyNotBackedUp: () => undefined,
     },
     backups: { intactOf: async () => [] },
+    reverts: { find: async () => ({ reverted: new Map() }) },
     keyStores: noStores,
     lists: { read: async () => undefined },
   };
@@ -178,7 +179,6 @@ test('the loss of a host mentions the keys whose deletion could still be cancell
 test('the loss of a host promises no KMS keys while a damaged row may hide one', async () => {
   const listing = {
     state: (id: string) => (id === 'hsm-alive' ? 'active' : undefined),
-    listsKeys: () => true,
     call: async () => ({ handles: new Uint8Array() }),
   };
   const describe = async (isPartial: boolean) => {

@@ -5,11 +5,17 @@ import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ClusterRecord } from '../../src/cloudhsm/model/cluster.ts';
+import { hsmStates } from '../../src/keys/hsm/protocol/values.ts';
 import { waitFor } from '../support/polling.ts';
 import { clusterOf, type Script, scriptImages } from './scripted-images.ts';
 
 const BYTES = Buffer.from('image');
-const STATED = { size: BYTES.length, keys: 0, sha256: hash('sha256', BYTES, 'buffer') };
+const STATED = {
+  size: BYTES.length,
+  keys: 0,
+  sha256: hash('sha256', BYTES, 'buffer'),
+  handles: Buffer.alloc(0),
+};
 
 /** The machine answers at once, so every fetch has ended after one `setImmediate`. */
 async function setUp(t: TestContext, call: Script['call'], more: Omit<Script, 'call'> = {}) {
@@ -61,7 +67,7 @@ test('keys in a device do not count as backed up', async (t) => {
   );
 });
 
-/** Returns the image of a host of the previous release, at which the cluster's HSM had made `changes`. */
+/** Returns an image at which the cluster's HSM had made `changes`. */
 const earlierImage = (changes: number) => ({
   clusterId: 'a',
   backupId: 'backup-a',
@@ -71,25 +77,13 @@ const earlierImage = (changes: number) => ({
   remote: { target: 'server', machine: 'm' } as const,
 });
 
-test('a host of the previous release is backed up, but CreateKey asks for its upgrade', async (t) => {
-  const asked: string[] = [];
-  const call = async (name: string) => ({ ...STATED, part: BYTES, asked: asked.push(name) });
-  const { images, fetch } = await setUp(t, call, {
-    listsKeys: false,
-    repository: { images: [earlierImage(0)] },
-  });
-  await fetch(clusterOf('a'));
-  await waitFor('the image', async () => asked.length === 2);
-  assert.deepEqual(asked, ['makeImage', 'readImage']);
-  assert.match(images.whyNotAwaited(clusterOf('a')) ?? '', /Upgrade it/);
-});
-
-test('a count that went back is not up to date, and without a list it replaces no image', async (t) => {
-  const { fetch } = await setUp(t, () => assert.fail(), {
-    listsKeys: false,
-    repository: { images: [earlierImage(5)] },
-  });
-  await waitFor('the refusal', async () => /went back to an earlier state/.test(await fetch(clusterOf('a'))));
+test('an HSM whose count went back replaces no image', async (t) => {
+  const call = async (name: string) => {
+    assert.match(name, /^(?:describe|listKeys)$/);
+    return { running: true, state: hsmStates.indexOf('active'), changes: 1, handles: Buffer.alloc(0) };
+  };
+  const { fetch } = await setUp(t, call, { repository: { images: [earlierImage(5)] } });
+  await waitFor('the refusal', async () => /were reverted/.test(await fetch(clusterOf('a'))));
 });
 
 test('an image that a node fetched in an earlier term does not replace that of a later leader', async (t) => {

@@ -2,7 +2,9 @@
 import type { TestContext } from 'node:test';
 import type { ImageRepository } from '../../src/cloudhsm/images/image.ts';
 import { Images } from '../../src/cloudhsm/images/image-tracker.ts';
+import { Reverts } from '../../src/cloudhsm/images/reverts.ts';
 import { StoredLists } from '../../src/cloudhsm/key-lists/stored-lists.ts';
+import type { Backups } from '../../src/cloudhsm/model/backup-lookup.ts';
 import type { ClusterRecord } from '../../src/cloudhsm/model/cluster.ts';
 import { Clusters } from '../../src/cloudhsm/model/cluster-lookup.ts';
 import type { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
@@ -23,19 +25,16 @@ export interface Script {
   readonly call: (name: string, request: { hsmId: string }) => Promise<object>;
   readonly backupTarget?: object;
   readonly repository?: Partial<ImageRepository>;
-  /** False for a host of the previous release. */
-  readonly listsKeys?: boolean;
 }
 
 export async function scriptImages(t: TestContext, script: Script): Promise<Images> {
-  const { call, backupTarget = { kind: 'server' }, repository, listsKeys = true } = script;
+  const { call, backupTarget = { kind: 'server' }, repository } = script;
   const rows = await temporaryRows(t);
   const host = {
     isLeading: true,
     find: () => ({ backupTarget }),
     state: () => 'active',
-    status: (hsmId: string) => ({ hsmId, changes: 1 }),
-    listsKeys: () => listsKeys,
+    status: (hsmId: string) => ({ hsmId, changes: 1, online: [] }),
     call,
   } as unknown as HsmHosts;
   const parts = {
@@ -44,7 +43,9 @@ export async function scriptImages(t: TestContext, script: Script): Promise<Imag
     keyStores: new KeyStores(rows),
     lists: new StoredLists(rows),
   };
-  const images = new Images({ ...parts, clock: { now: () => 0 } });
+  const backups = { intactOf: async () => [] } as unknown as Backups;
+  const reverts = new Reverts({ ...parts, backups });
+  const images = new Images({ ...parts, reverts, clock: { now: () => 0 } });
   images.repository = {
     images: [],
     refusesInOutage: true,

@@ -5,6 +5,7 @@ import type { CloudHsm } from '../../src/cloudhsm/dependencies.ts';
 import { makeBackup } from '../../src/cloudhsm/lifecycle/backup-jobs.ts';
 import { type BackupRecord, newBackup } from '../../src/cloudhsm/model/backup.ts';
 import type { ClusterRecord, HsmRecord } from '../../src/cloudhsm/model/cluster.ts';
+import { KeyList } from '../../src/keys/hsm/protocol/key-list.ts';
 import { modes } from '../../src/keys/hsm/protocol/values.ts';
 import { BackupFiles } from '../../src/keys/hsm-host/backup-files.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
@@ -50,13 +51,15 @@ async function backUp(serving: readonly string[], leaving?: string) {
     host: {
       state: (id: string) => (serving.includes(id) ? 'active' : 'locked'),
       status: (hsmId: string) => ({ hsmId, changes: 7 }),
-      listsKeys: () => false,
-      call: async (name: 'backup' | 'describe', { hsmId }: { hsmId: string }) => {
+      call: async (name: 'backupWithKeys' | 'describe', { hsmId }: { hsmId: string }) => {
         if (name === 'describe') return { changes: 8 };
         asked.push(hsmId);
-        return { size: 1, sha256: Buffer.of(1), keys: 0, hostOpens: true };
+        return { size: 1, sha256: Buffer.of(1), keys: 0, hostOpens: true, handles: Buffer.alloc(0) };
       },
     },
+    lists: { add: async () => undefined },
+    images: { newestOf: () => undefined },
+    reverts: { find: async () => ({ reverted: new Map(), isSuspected: false }) },
     events: {
       commit: async ({ put = [] }: { put?: readonly { value: BackupRecord }[] }) =>
         void kept.push(...put.map((row) => row.value)),
@@ -75,7 +78,16 @@ test('the last backup of an active HSM is made from that HSM', async () => {
 test('the row says whether the seal opens the backup, and how many changes it has', async () => {
   const { content } = await backUp(['hsm-a']);
   const changes = { 'hsm-a': 8, 'hsm-b': 7, 'hsm-c': 7 };
-  assert.deepEqual(content, { size: 1, sha256: '01', keys: 0, hostOpens: true, changes, completed: 0 });
+  const keyList = KeyList.of([]).id;
+  assert.deepEqual(content, {
+    size: 1,
+    sha256: '01',
+    keys: 0,
+    hostOpens: true,
+    keyList,
+    changes,
+    completed: 0,
+  });
 });
 
 const real = new TestCluster();

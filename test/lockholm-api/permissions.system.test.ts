@@ -76,6 +76,7 @@ const requests = [
 const ALL = [...new Set(requests.map(({ action }) => action))].sort();
 
 const ADMINISTRATIVE = [
+  'lockholm:AcceptRevertedHsms',
   'lockholm:AcknowledgeKeyLoss',
   'lockholm:AddHsmMachine',
   'lockholm:AdoptCiphertext',

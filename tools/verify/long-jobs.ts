@@ -18,6 +18,7 @@ const LONG_FILES = [
   'test/cloudhsm/losses/last-copy.system.test.ts',
   'test/cloudhsm/losses/lost-server.system.test.ts',
   'test/cloudhsm/losses/other-rows.system.test.ts',
+  'test/cloudhsm/losses/reverted.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/custody-aws/moto.system.test.ts',

@@ -56,6 +56,7 @@ const hsmCauses: Readonly<Record<HsmStateCode, string>> = {
   ZEROIZED: 'HSMs zeroized',
   HALTED: 'HSMs halted',
   FILES_MISSING: 'HSM files missing',
+  REVERTED: 'HSMs reverted',
   STARTING: 'HSMs starting',
   RESTORING: 'HSMs restoring',
   SYNCHRONIZING: 'HSMs synchronizing',

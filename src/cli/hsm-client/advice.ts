@@ -66,6 +66,8 @@ const byDetail: Readonly<Record<HsmErrorDetail['kind'], string | undefined>> = {
     'The unwrap template of the key that unwrapped it decides that, and by default says extractable=false: ' +
     'lockholm hsm key list --verbose. Keep the wrapped copy as its backup.',
   locked: byState.locked,
+  reverted:
+    'It got neither the code nor a key. To restore it, or to accept its state: lockholm key-store restore CLUSTER_ID',
   'not-logged-in': undefined,
   'pending-request': undefined,
 };

@@ -26,12 +26,13 @@ export async function connectToHsm(
   target: Target,
   selection: Selection,
   allowLocked: boolean,
+  limits: { readonly deadlineMs?: number } = {},
 ): Promise<ConnectedHsm> {
   const address = addressText(target.address);
   const trust = await trustOf(target, selection, allowLocked);
   let connection: HsmConnection | undefined;
   try {
-    connection = await HsmConnection.connect({ address: target.address, trust });
+    connection = await HsmConnection.connect({ address: target.address, trust, ...limits });
     const { hsmId, clusterId } = connection.peer;
     if ('anchor' in trust) {
       await checkPins(connection.peer, address, selection);

@@ -3,6 +3,7 @@
  * Sessions end with the command, and are never stored.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { HsmConnection } from '@lockholm/keys/hsm/client';
 import { checkUnlockCode, proveUnlockCode } from '@lockholm/keys/hsm/client/unlock';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
@@ -12,9 +13,9 @@ import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 import { readSecret, readSecretWithSource } from '../terminal/secret-input.ts';
-import { type ConnectedHsm, withAnyHsm } from './connect.ts';
+import { type ConnectedHsm, connectToHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
-import { addHsmOptions, type Selection } from './selection.ts';
+import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
 export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
 
@@ -41,12 +42,50 @@ export const addLoginOptions = optionGroup((command) =>
     ),
 );
 
-/** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */
+/**
+ * Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. It also logs in to the
+ * other selected HSMs, only to record their generations, which an HSM shows to no one else.
+ */
 export const withSession = <T>(
   selection: Selection,
   who: Credentials,
   work: (hsm: HsmSession) => Promise<T>,
-): Promise<T> => withAnyHsm(selection, async (hsm) => work(await login(hsm, who)));
+): Promise<T> =>
+  withAnyHsm(selection, async (hsm) => {
+    const session = await login(hsm, who);
+    const others = await logInToOthers(hsm, selection, who);
+    try {
+      return await work(session);
+    } finally {
+      // The work may have changed every HSM. It may also have ended a login, or erased an HSM.
+      await Promise.allSettled([hsm.connection, ...others].map(rememberGeneration));
+      for (const connection of others) connection.close();
+    }
+  });
+
+/** How long an HSM that a command does not need can delay each step. */
+const OTHER_HSM_MS = 3000;
+
+/** Returns connections to those of the other selected HSMs that accept the login. The caller closes them. */
+async function logInToOthers(
+  { target: { address } }: ConnectedHsm,
+  selection: Selection,
+  who: Credentials,
+): Promise<readonly HsmConnection[]> {
+  const targets = (await targetsOf(selection)).filter((each) => !isDeepStrictEqual(each.address, address));
+  const logins = await Promise.allSettled(
+    targets.map(async (target) => {
+      const hsm = await connectToHsm(target, selection, false, { deadlineMs: OTHER_HSM_MS });
+      try {
+        return (await login(hsm, who)).connection;
+      } catch (error) {
+        hsm.connection.close();
+        throw error;
+      }
+    }),
+  );
+  return logins.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
+}
 
 /** Like `withSession`, with the credentials that the options specify. */
 export async function withUserSession<T>(

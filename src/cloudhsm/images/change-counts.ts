@@ -1,6 +1,6 @@
 /**
- * Reads and compares the HSMs' counts of their changes to users and keys. A count only shows that a new
- * backup is due. It is no evidence that a backup has a key.
+ * Reads and compares the HSMs' counts of their changes to users and keys. A count shows that a new
+ * backup is due, or that an HSM was reverted. It is no evidence that a backup has a key.
  */
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { BackupContent } from '../model/backup.ts';
@@ -30,6 +30,6 @@ export async function changesOf(hsms: readonly HsmRecord[], host: HsmHosts): Pro
 export const hasSameChanges = ({ changes }: BackupContent, counts: ChangeCounts): boolean =>
   Object.entries(counts).every(([id, made]) => made === (changes[id] ?? 0));
 
-/** Whether an HSM reports fewer changes than it did for a backup. */
-export const wentBack = ({ changes }: BackupContent, counts: ChangeCounts): boolean =>
+/** Whether an HSM reports fewer changes than it did earlier, such as for a backup. */
+export const wentBack = ({ changes }: Pick<BackupContent, 'changes'>, counts: ChangeCounts): boolean =>
   Object.entries(counts).some(([id, made]) => made < (changes[id] ?? 0));

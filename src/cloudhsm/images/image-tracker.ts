@@ -23,11 +23,12 @@ import { BACKUP_PART_SIZE } from '@lockholm/keys/hsm-host/backup-files';
 import { withinDeadline } from '../key-lists/compare.ts';
 import { ownerOf } from '../key-lists/stored-lists.ts';
 import { describeMade } from '../model/backup.ts';
-import { type ClusterRecord, locationOf } from '../model/cluster.ts';
+import { type ClusterRecord, isReverted, locationOf } from '../model/cluster.ts';
 import { newId } from '../model/ids.ts';
 import { type ChangeCounts, changesOf, reportedChanges } from './change-counts.ts';
 import type { ClusterImage, ImageRepository, ImageWithBytes, StoredImage } from './image.ts';
 import { type ImageParts, planNextImage } from './next-image.ts';
+import { revertedAdvice } from './reverts.ts';
 import type { SpareImages } from './spare-images.ts';
 
 /** The rate limit in bytes: about 1 GiB per account and day. Every image stays in the repository for days. */
@@ -47,8 +48,6 @@ const FAILING = "The server's backup is failing. Its operator can find the reaso
 const SAME_DISK = "The server's backup is on the same disk as its data.";
 const NO_IMAGE =
   "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
-const OLD_HOST =
-  'The host of the HSMs runs an earlier release, which cannot show that a backup has a new key. Upgrade it: docs/operations/upgrading.md';
 const NO_TARGET =
   'The machine of the HSMs sends no backup. Repeat its lockholm init there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
 
@@ -56,9 +55,9 @@ interface Parts extends ImageParts {
   readonly clock: Clock;
 }
 
-/** A new image, with its key list if the host could make one. */
+/** A new image, with its key list. */
 interface FetchedImage extends ImageWithBytes {
-  readonly list?: KeyList | undefined;
+  readonly list: KeyList;
 }
 
 /** Fetches the images of remote clusters, and reports whether the keys of any cluster are backed up. */
@@ -120,6 +119,7 @@ export class Images {
    */
   whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
     if (this.repository === undefined) return NO_REPOSITORY;
+    if (cluster !== undefined && isReverted(cluster)) return revertedAdvice(cluster);
     if (cluster?.device !== undefined) return `The keys are only in the hardware HSM ${cluster.device}.`;
     if (this.repository.isFailing && !this.repository.refusesInOutage) return FAILING;
     if (cluster?.elsewhere === undefined) return this.repository.isOnDataDisk ? SAME_DISK : undefined;
@@ -127,13 +127,6 @@ export class Images {
     if (hosts.length > 0 && hosts.every(({ backupTarget }) => backupTarget.kind === 'none')) return NO_TARGET;
     if (this.newestOf(cluster.id) === undefined && this.#sourcesOf(cluster).length === 0) return NO_IMAGE;
     return this.#failures.get(cluster.id)?.message;
-  }
-
-  /** Returns why CreateKey could not wait for an image of the cluster, if the operator requires that wait. */
-  whyNotAwaited(cluster: ClusterRecord): string | undefined {
-    const sources = this.#sourcesOf(cluster);
-    const isOld = sources.length > 0 && sources.every(({ hsmId }) => !this.#parts.host.listsKeys(hsmId));
-    return isOld && this.repository?.refusesInOutage ? OLD_HOST : undefined;
   }
 
   /**
@@ -150,9 +143,7 @@ export class Images {
       (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
     );
     if (repository === undefined || (cluster.elsewhere !== undefined && sendsNone)) return;
-    const canArrive = repository.refusesInOutage
-      ? await repository.probe()
-      : !repository.isFailing && cluster.hsms.some(({ id }) => host.listsKeys(id));
+    const canArrive = repository.refusesInOutage ? await repository.probe() : !repository.isFailing;
     if ((canArrive && (await this.#pollForKey(cluster, handle))) || !repository.refusesInOutage) return;
     const reason = repository.isFailing
       ? FAILING
@@ -340,16 +331,13 @@ export class Images {
 
   async #fetch(hsmId: string, rateLimit: TokenBucket) {
     const { host } = this.#parts;
-    const made = host.listsKeys(hsmId)
-      ? await host.call('makeImageWithKeys', { hsmId })
-      : await host.call('makeImage', { hsmId });
-    const { content, list } = describeMade(made);
+    const { content, list } = describeMade(await host.call('makeImageWithKeys', { hsmId }));
     const { size, sha256 } = content;
     // The account's other clusters may have used up the rate limit while this machine took its time to
     // answer.
     if (rateLimit.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
     // The list is stored too, and in base64 it grows by a third.
-    rateLimit.spend(size + (4 / 3) * (list?.bytes.length ?? 0), performance.now());
+    rateLimit.spend(size + (4 / 3) * list.bytes.length, performance.now());
     const bytes = Buffer.alloc(size);
     for (let offset = 0; offset < size; offset += BACKUP_PART_SIZE) {
       const { part } = await host.call('readImage', { hsmId, offset });

@@ -4,7 +4,7 @@
  * The repository has one current image of each cluster, which may be the last copy of a key. HSMs can lose
  * keys, for example if their machine is reverted, or if they are restored from an older backup. So the HSMs'
  * keys are compared before an image is requested. While they lack a KMS key that the image has or may have,
- * the image stays.
+ * the image stays. It also stays while they are reverted, because they may then lack any user or key.
  */
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
@@ -13,17 +13,18 @@ import type { KeyStores } from '@lockholm/kms';
 import { findMissing, listHsmKeys, mayHaveAny } from '../key-lists/compare.ts';
 import { includesAll, isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
-import type { BackupContent } from '../model/backup.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
 import type { Clusters } from '../model/cluster-lookup.ts';
-import { type ChangeCounts, hasSameChanges, wentBack } from './change-counts.ts';
+import { type ChangeCounts, hasSameChanges } from './change-counts.ts';
 import type { ClusterImage } from './image.ts';
+import { type Reverts, revertedAdvice } from './reverts.ts';
 
 export interface ImageParts {
   readonly host: HsmHosts;
   readonly clusters: Clusters;
   readonly keyStores: KeyStores;
   readonly lists: StoredLists;
+  readonly reverts: Reverts;
 }
 
 export interface ImageRequest {
@@ -49,29 +50,39 @@ export interface NextImage {
 
 export async function planNextImage(request: ImageRequest, parts: ImageParts): Promise<NextImage> {
   const { cluster, previous, sources, changes, renew } = request;
+  const { reverted, isSuspected } = await parts.reverts.find(cluster, previous);
+  if (reverted.size > 0) return { isCurrent: false, sources: [], refusal: revertedAdvice(cluster) };
+  if (isSuspected) return { isCurrent: false, sources: [], refusal: suspicionAdvice(cluster) };
   if (previous === undefined) return { isCurrent: false, sources };
   const { content } = previous;
   const listed = await listHsmKeys(cluster, parts.host);
   const lists = [...listed.values()];
-  const isSilent = lists.length === 0 && sources.some((hsmId) => parts.host.listsKeys(hsmId));
+  const isSilent = lists.length === 0 && sources.length > 0;
+  // HSMs that were reverted can reach the image's counts again with other changes.
+  const isBeforeRevert = previous.created <= (cluster.revertAccepted ?? -Infinity);
   const isCurrent =
-    !isSilent && hasSameChanges(content, changes) && lists.every(({ id }) => id === content.keyList);
+    !isSilent &&
+    !isBeforeRevert &&
+    hasSameChanges(content, changes) &&
+    lists.every(({ id }) => id === content.keyList);
   const confirmed = { isCurrent, list: isCurrent ? lists[0] : undefined };
   if (sources.length === 0 || (isCurrent && !renew)) return { ...confirmed, sources: [] };
   const saved = await parts.lists.read(ownerOf(cluster), content);
   // In the usual case no key has disappeared, and no KMS row needs to be read.
   const complete = sources.filter((hsmId) => includesAll(listed.get(hsmId), saved));
   if (complete.length > 0) return { ...confirmed, sources: complete };
-  const refusals = await findRefusals(request, content, saved, parts);
+  const refusals = await findRefusals(request, saved, parts);
   const allowed = sources.filter((_, index) => refusals[index] === undefined);
   const refusal = allowed.length === 0 && refusals[0];
   return { ...confirmed, sources: allowed, ...(refusal && { refusal }) };
 }
 
+const suspicionAdvice = ({ id, region }: ClusterRecord): string =>
+  `An HSM may have been reverted, so the earlier backup is kept. To check it: ${restoreCommand(id, region)}`;
+
 /** Returns for each source why it may not replace the image, or undefined if it may. */
 async function findRefusals(
-  { cluster, sources, changes }: ImageRequest,
-  content: BackupContent,
+  { cluster, sources }: ImageRequest,
   saved: KeyList | undefined,
   parts: ImageParts,
 ): Promise<readonly (string | undefined)[]> {
@@ -80,10 +91,6 @@ async function findRefusals(
   // List the keys again, because the rows must be read first.
   const listed = await listHsmKeys(cluster, host);
   return sources.map((hsmId) => {
-    if (!host.listsKeys(hsmId))
-      return wentBack(content, changes)
-        ? 'The HSMs went back to an earlier state. Upgrade their host, so that their keys can be compared.'
-        : undefined;
     const list = listed.get(hsmId);
     if (list === undefined) return 'An HSM does not respond.';
     if (mayHaveAny(findMissing(keys.needed, list) ?? [], saved))

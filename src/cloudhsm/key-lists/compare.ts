@@ -25,7 +25,7 @@ export const withinDeadline = <T>(answer: Promise<T>): Promise<T | undefined> =>
   Promise.race([answer, delay(DEADLINE_MS, undefined, { ref: false })]);
 
 /** Converts an HsmError to undefined. */
-function ignoreHsmError(error: unknown): undefined {
+export function ignoreHsmError(error: unknown): undefined {
   if (!(error instanceof HsmError)) throw error;
 }
 
@@ -58,13 +58,13 @@ export async function readNeededKeys(cluster: ClusterRecord, keyStores: KeyStore
 
 /**
  * Returns the key lists of a cluster's HSMs, by HSM id. It omits an HSM that is locked, halted or slow, or
- * whose host is unreachable or cannot list keys.
+ * whose host is unreachable.
  */
 export async function listHsmKeys(
   { hsms }: ClusterRecord,
   host: HsmHosts,
 ): Promise<ReadonlyMap<string, KeyList>> {
-  const asked = hsms.filter(({ id }) => host.state(id) === 'active' && host.listsKeys(id));
+  const asked = hsms.filter(({ id }) => host.state(id) === 'active');
   const answers = await Promise.all(
     asked.map(async ({ id }) => {
       const answer = await withinDeadline(host.call('listKeys', { hsmId: id }).catch(ignoreHsmError));

@@ -13,6 +13,7 @@ import { ignoreDamage } from '@lockholm/platform/database/damage';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { CloudHsm } from '../dependencies.ts';
 import { changesOf } from '../images/change-counts.ts';
+import { mayBeReverted } from '../images/reverts.ts';
 import { joinLists, listHsmKeys } from '../key-lists/compare.ts';
 import { isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import type { ListOwner } from '../key-lists/stored-lists.ts';
@@ -62,15 +63,13 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   // Count the HSMs' changes to users and keys first, so that the backup includes all that were counted.
   const changes = await changesOf(cluster.hsms, parts.host);
   const hsmIds = [...sources.values()];
+  const isReverted = await mayBeReverted(cluster, parts);
   // A host's backup folder has one file for each cluster, which may be the last copy of a key.
-  const keepsFolder = cluster.elsewhere !== undefined && (await mayHaveLastCopy(cluster, parts));
+  const keepsFolder =
+    cluster.elsewhere !== undefined && (isReverted || (await mayHaveLastCopy(cluster, parts)));
   const results = await Promise.allSettled(
     hsmIds.map(async (hsmId) =>
-      describeMade(
-        parts.host.listsKeys(hsmId)
-          ? await parts.host.call('backupWithKeys', { hsmId, backupId, keepsFolder })
-          : await parts.host.call('backup', { hsmId, backupId }),
-      ),
+      describeMade(await parts.host.call('backupWithKeys', { hsmId, backupId, keepsFolder })),
     ),
   );
   const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
@@ -90,8 +89,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   };
   const list = commonKeys(files.map((file) => file.list));
   const completed = parts.clock.now();
-  if (list !== undefined) await parts.lists.add(stored.value, list, 'backup', completed);
-  const recorded = { ...content, ...(list && { keyList: list.id }), changes, completed };
+  await parts.lists.add(stored.value, list, 'backup', completed);
+  const recorded = { ...content, keyList: list.id, changes, completed, ...(isReverted && { isReverted }) };
   await parts.events.commit(putBackup(stored, { state: 'READY', content: recorded }), {
     ...backupEvent(stored.value, 'CreateBackup'),
     additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
@@ -109,8 +108,7 @@ async function mayHaveLastCopy(cluster: ClusterRecord, parts: CloudHsm): Promise
 }
 
 /** Returns the keys that all files of a backup have, because a restore may use any of them. */
-function commonKeys(lists: readonly (KeyList | undefined)[]): KeyList | undefined {
-  if (!lists.every((list) => list !== undefined)) return undefined;
+function commonKeys(lists: readonly KeyList[]): KeyList {
   return KeyList.of(lists.map(({ handles }) => handles).reduce((common, each) => common.intersection(each)));
 }
 
@@ -273,9 +271,9 @@ const expirable = (newestFirst: readonly StoredBackup[]): readonly StoredBackup[
 
 /**
  * Returns the backups that are older than the cluster's retention, and cannot be the last copy of a KMS key.
- * None expires while the cluster has no HSMs, or while they lack a recoverable key. If the HSMs are not
- * checked, a backup stays while it may have a key that the newest backup lacks. No backup expires if the
- * newest backup's key list is damaged.
+ * None expires while the cluster has no HSMs, or while they are reverted or lack a recoverable key. If the
+ * HSMs are not checked, a backup stays while it may have a key that the newest backup lacks. No backup expires
+ * if the newest backup's key list is damaged.
  */
 async function findExpired(
   cluster: ClusterRecord,
@@ -286,7 +284,7 @@ async function findExpired(
   const oldest = now - cluster.retentionDays * DAY_MS;
   const old = expirable(backups).filter(({ value }) => value.created < oldest);
   if (old.length === 0 || cluster.state !== 'ACTIVE') return old;
-  if (cluster.hsms.length === 0) return [];
+  if (cluster.hsms.length === 0 || (await mayBeReverted(cluster, parts))) return [];
   const keys = await readProtectedKeys(cluster, parts);
   const { list, missing } = await compareHsms(cluster, parts);
   if ((await findKeySource(cluster, missing, parts)) !== undefined) return [];

@@ -3,6 +3,7 @@ import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
 import { QUORUM_TAG } from '@lockholm/base/aws/quorum-tag';
 import type { Backup, Certificates, Cluster, Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
+import { revertedAdvice } from '../images/reverts.ts';
 import { formatAddress } from '../machines/addresses.ts';
 import type { BackupRecord } from '../model/backup.ts';
 import { type ClusterRecord, type HsmRecord, membersOf } from '../model/cluster.ts';
@@ -77,6 +78,9 @@ function hsmState(
     return { State: hsm.state, ...(host.state(hsm.id) !== 'active' && { StateMessage: waits }) };
   }
   const problem = hsmProblem(cluster, hsm, host);
+  // A reverted HSM still serves its clients, so it is not DEGRADED.
+  if (problem === undefined && hsm.revertedTo !== undefined)
+    return { State: hsm.state, StateCode: 'REVERTED', StateMessage: revertedAdvice(cluster) };
   const State = hsm.state === 'ACTIVE' && problem !== undefined ? 'DEGRADED' : hsm.state;
   return { State, ...(problem !== undefined && { StateCode: problem.code, StateMessage: problem.message }) };
 }

@@ -38,7 +38,6 @@ export interface ComparedBackup extends HsmBackup {
 export interface LocatedBackup extends ComparedBackup {
   readonly place:
     | { readonly kind: 'image'; readonly image: StoredImage }
-    // `header` is empty if the host cannot check its files.
     | { readonly kind: 'machine'; readonly zone: string; readonly header: Uint8Array }
     | { readonly kind: 'unreachable' };
   /** The best backup, if `chooseBackup` has passed over it because it cannot be read. */
@@ -84,7 +83,8 @@ export async function* compareBackups(
 /**
  * Yields the backups in the order in which a restore prefers them. First come those that have every needed
  * key, and then those that lack the fewest, each newest first. Backups that are not checked come last, unless
- * they are newer than all that are known to lack a key.
+ * they are newer than all that are known to lack a key. A backup of reverted HSMs counts as older than all
+ * others.
  */
 export async function* rankBackups(
   backups: readonly HsmBackup[],
@@ -93,7 +93,7 @@ export async function* rankBackups(
 ): AsyncGenerator<ComparedBackup> {
   const later: { readonly backup: HsmBackup; readonly rank: number }[] = [];
   let isAnyLacking = false;
-  for await (const compared of compareBackups(backups, needed, parts)) {
+  for await (const compared of compareBackups(withRevertedLast(backups), needed, parts)) {
     const { list: _list, missing, ...backup } = compared;
     if (missing?.length === 0) {
       yield compared;
@@ -106,6 +106,11 @@ export async function* rankBackups(
   const sorted = later.sort((a, b) => a.rank - b.rank).map(({ backup }) => backup);
   yield* compareBackups(sorted, needed, parts);
 }
+
+export const withRevertedLast = (backups: readonly HsmBackup[]): readonly HsmBackup[] => [
+  ...backups.filter(({ content }) => !content?.isReverted),
+  ...backups.filter(({ content }) => content?.isReverted),
+];
 
 /** How long all checks of files may take in one search. A tenant's machine can be slow on purpose. */
 const SEARCH_MS = 10_000;
@@ -194,7 +199,6 @@ async function locateFile(
 async function checkFile(host: HostClient, row: BackupRecord): Promise<Uint8Array | 'absent' | undefined> {
   const request = { backupId: row.id };
   try {
-    if (!host.listsKeys) return (await host.call('hasBackup', request)).exists ? Buffer.alloc(0) : 'absent';
     const { sha256, header } = await onceStarted(host, () => host.call('checkBackup', request));
     // Each machine writes a file of its own, and the row has the hash of only one. The row of an image that a
     // tenant has decrypted has the hash of the encrypted image.

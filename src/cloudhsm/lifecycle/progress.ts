@@ -67,6 +67,22 @@ export function progressOf(
 }
 
 /**
+ * Returns the update that records the next of the reverted HSMs, which `reverted` maps to their counts. It
+ * needs no rate limit, because only the owner can undo it.
+ */
+export function recordReverted(
+  stored: StoredCluster,
+  reverted: ReadonlyMap<string, number>,
+): Progress | undefined {
+  for (const { id, revertedTo: recorded } of stored.value.hsms) {
+    const revertedTo = reverted.get(id);
+    if (revertedTo !== undefined && recorded === undefined)
+      return { change: putHsm(stored, id, { revertedTo }), event: eventOf(stored.value, 'HsmReverted', id) };
+  }
+  return undefined;
+}
+
+/**
  * Records that tampering was detected or cleared. The event is committed with the row, so it is logged
  * exactly once.
  */

@@ -12,6 +12,7 @@ import type { RunRequest } from '@lockholm/keys/hsm-host/messages';
 import { isConflict } from '@lockholm/platform/database/conflict';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { CloudHsm } from '../dependencies.ts';
+import { type Findings, findReverted } from '../images/reverts.ts';
 import { machineProblem } from '../machines/placement.ts';
 import { remoteCopiesOf } from '../model/backup.ts';
 import {
@@ -27,7 +28,7 @@ import { eraseLeftBackups } from './backup-jobs.ts';
 import { awaitsUnlockCode, hasUsableHsm } from './describe.ts';
 import { recordExports } from './exports.ts';
 import { eraseLostHsm } from './jobs.ts';
-import { progressOf } from './progress.ts';
+import { progressOf, recordReverted } from './progress.ts';
 import { carryOutPlan, findPlan, replacePlan } from './restore-plan.ts';
 import { limitOf, removedMembers, runRequest } from './run-request.ts';
 import { tamperingOf } from './tampering.ts';
@@ -195,9 +196,11 @@ export class Reconciler {
         this.reconcile(id);
       });
     this.#observe(stored);
+    // Every node follows the HSMs' counts, because any of them may become the leader.
+    const reverted = await findReverted(stored.value, this.#parts);
     await this.#term?.run(async () => {
       try {
-        await this.#act(stored);
+        await this.#act(stored, reverted);
       } finally {
         // Record key exports, audit log hashes and storage use even if one of the cluster's machines failed.
         this.#schedule(EXPORTS + id);
@@ -224,7 +227,7 @@ export class Reconciler {
   }
 
   /** Asks the hosts to run the cluster's HSMs, and updates its row. Only the leader does this. */
-  async #act(stored: StoredCluster): Promise<void> {
+  async #act(stored: StoredCluster, reverted: Findings['reverted']): Promise<void> {
     const { value: cluster } = stored;
     const limit = await limitOf(cluster, this.#parts);
     const removed = await removedMembers(stored, this.#parts);
@@ -235,7 +238,7 @@ export class Reconciler {
     await Promise.all(
       reachable.map((hsm) => this.#requestRun(runRequest(cluster, hsm, { removed, limit }, this.#parts))),
     );
-    const isUpdated = await this.#updateRow(stored);
+    const isUpdated = await this.#updateRow(stored, reverted);
     // The new row may require another step.
     if (isUpdated || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
   }
@@ -244,12 +247,12 @@ export class Reconciler {
    * Commits the next update to the row, and returns whether there was one. A rate-limited update is retried
    * after a later report. Hosts report every ten seconds.
    */
-  async #updateRow(stored: StoredCluster): Promise<boolean> {
+  async #updateRow(stored: StoredCluster, reverted: Findings['reverted']): Promise<boolean> {
     const { value: cluster } = stored;
     const hasTenantMachine = cluster.hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine));
     const rateLimit = hasTenantMachine ? this.#rateLimitOf(cluster.account) : undefined;
     const isRateLimited = rateLimit !== undefined && rateLimit.waitMs(performance.now()) > 0;
-    const progress = progressOf(stored, this.#parts, isRateLimited);
+    const progress = recordReverted(stored, reverted) ?? progressOf(stored, this.#parts, isRateLimited);
     if (progress === undefined) return false;
     await this.#parts.events.commit(progress.change, progress.event);
     rateLimit?.spend(1, performance.now());

@@ -21,6 +21,7 @@ export type ClusterEventName =
   | 'DeleteHsm'
   | 'EraseLostHsm'
   | 'HsmTampered'
+  | 'HsmReverted'
   | 'CreateBackup'
   | 'DeleteBackup'
   | 'RecordAuditHead'

@@ -27,7 +27,7 @@ export interface BackupContent {
   /** The hash of the backup's file, in hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
-  /** The id of the list of its keys (key-lists/stored-lists.ts). Absent if the host could not list them. */
+  /** The id of the list of its keys (key-lists/stored-lists.ts). Absent if release 0.8.0 made it. */
   readonly keyList?: string;
   /**
    * When the files were written, in milliseconds since the epoch. Absent if the file is part of the server's
@@ -38,14 +38,16 @@ export interface BackupContent {
   readonly hostOpens: boolean;
   /** How many changes to users and keys each HSM had made at the time of the backup, by HSM id. */
   readonly changes: Readonly<Record<string, number>>;
+  /** Set if the HSMs were reverted at the time, so that an earlier backup may have further users and keys. */
+  readonly isReverted?: true;
 }
 
-/** Converts a host's reply about a backup that it has made. `list` is undefined if the host lists no keys. */
-export function describeMade(made: HostReply<'backup'> & { readonly handles?: Uint8Array }) {
+/** Converts a host's reply about a backup that it has made. */
+export function describeMade(made: HostReply<'backupWithKeys'>) {
   const { size, keys, hostOpens, handles } = made;
-  const list = handles && new KeyList(handles);
+  const list = new KeyList(handles);
   const sha256 = Buffer.from(made.sha256).toString('hex');
-  return { content: { size, sha256, keys, hostOpens, ...(list && { keyList: list.id }) }, list };
+  return { content: { size, sha256, keys, hostOpens, keyList: list.id }, list };
 }
 
 /** The backup that CopyBackupToRegion copied, in the same account. */

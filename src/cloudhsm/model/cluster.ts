@@ -50,6 +50,11 @@ export interface HsmRecord {
   readonly lockedSince?: number | null;
   /** The tampering that the HSM reported; null once it has verified its files again. */
   readonly tampering?: Tampering | null;
+  /**
+   * Set if the HSM was reverted to an earlier state, until the owner accepts that state. It is the HSM's count
+   * of its changes when that was found (images/reverts.ts).
+   */
+  readonly revertedTo?: number;
   /** The backup that is made before the HSM is erased. */
   readonly lastBackup?: string;
   /**
@@ -200,6 +205,11 @@ export interface ClusterRecord extends AccountRegion {
    * otherwise cause unlimited commits.
    */
   readonly wasCutShort?: boolean;
+  /**
+   * When the owner last accepted the state of reverted HSMs, in milliseconds since the epoch. The HSMs are
+   * compared only with later backups.
+   */
+  readonly revertAccepted?: number;
   /** When the next daily backup is due. It is first set when the cluster is activated. */
   readonly nextBackup?: number;
 }
@@ -268,6 +278,10 @@ export const changeHsm = (
 /** The HSMs that are not being deleted. */
 export const membersOf = ({ hsms }: ClusterRecord): readonly HsmRecord[] =>
   hsms.filter(({ state }) => state !== 'DELETE_IN_PROGRESS');
+
+/** Whether the row records a reverted HSM. The cluster's backups may then have the last copy of any key. */
+export const isReverted = ({ hsms }: ClusterRecord): boolean =>
+  hsms.some(({ revertedTo }) => revertedTo !== undefined);
 
 /** Returns where an HSM runs. `machine` is undefined for the server's own machine. */
 export const locationOf = ({ account, elsewhere }: ClusterRecord, hsm: HsmRecord): Location => ({

@@ -6,6 +6,7 @@ import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { CloudHsm } from '../dependencies.ts';
 import { type ChangeCounts, changesOf, hasSameChanges, wentBack } from '../images/change-counts.ts';
+import { findReverted } from '../images/reverts.ts';
 import { withinDeadline } from '../key-lists/compare.ts';
 import { backUpNow, backupProblem } from '../lifecycle/back-up-now.ts';
 import { chooseBackup, listBackups } from '../lifecycle/hsm-backups.ts';
@@ -35,6 +36,7 @@ export interface ClusterBackupStatus extends AccountRegion {
   /** The ids of the KMS keys that the HSMs lack, and whether any of them can be recovered. */
   readonly missingFromHsms: readonly string[];
   readonly isRecoverable: boolean;
+  readonly revertedHsms: readonly string[];
 }
 
 /** Backs up HSM clusters, and reports which of their keys are not backed up. */
@@ -76,6 +78,7 @@ export class ClusterBackups {
     const changes = await withinDeadline(changesOf(hsms, parts.host));
     const backups = (await listBackups(cluster, parts)).filter((each) => each.id === (backupId ?? each.id));
     const backup = await chooseBackup(cluster, backups, needed, parts);
+    const revertedHsms = [...(await findReverted(cluster, parts)).keys()];
     const notSent = elsewhere !== undefined && state === 'ACTIVE' && parts.images.whyNotBackedUp(cluster);
     return {
       account,
@@ -86,11 +89,15 @@ export class ClusterBackups {
       ...(notSent && { notSent }),
       ...(problem !== undefined && { problem }),
       ...(device !== undefined && { device }),
-      comparison: compareWithBackup(cluster, list, changes ?? {}, backup?.content),
+      comparison:
+        revertedHsms.length > 0
+          ? 'different'
+          : compareWithBackup(cluster, list, changes ?? {}, backup?.content),
       kmsKeys: needed.keys.length,
       missingFromBackup: (backup ? backup.missing : needed.keys)?.map((key) => key.id),
       missingFromHsms: missing.map((key) => key.id),
       isRecoverable: (await findKeySource(cluster, missing, parts)) !== undefined,
+      revertedHsms,
     };
   }
 

@@ -14,6 +14,7 @@ import {
 } from '@lockholm/keys/hsm/protocol/chain';
 import type { HsmState, Mode } from '@lockholm/keys/hsm/protocol/values';
 import type { CloudHsm } from '../dependencies.ts';
+import { findReverted, revertedAdvice } from '../images/reverts.ts';
 import { certificationOf, firstKeyOf, hasExpired } from '../lifecycle/certificates.ts';
 import { clusterState, isServing } from '../lifecycle/describe.ts';
 import { isDead } from '../lifecycle/hsm-problem.ts';
@@ -99,8 +100,8 @@ export class ClusterDirectory {
   async whyNoNewKeys(accountRegion: AccountRegion, id: string): Promise<string | undefined> {
     const cluster = (await this.#parts.clusters.get(accountRegion, id))?.value;
     if (cluster === undefined) return undefined;
-    if (await hasRecoverableKeys(cluster, this.#parts)) return recoverableKeysAdvice(cluster);
-    return this.#parts.images.whyNotAwaited(cluster);
+    if ((await findReverted(cluster, this.#parts)).size > 0) return revertedAdvice(cluster);
+    return (await hasRecoverableKeys(cluster, this.#parts)) ? recoverableKeysAdvice(cluster) : undefined;
   }
 
   /** Waits until the server's backup has the cluster's key with this handle. */

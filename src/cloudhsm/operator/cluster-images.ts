@@ -26,7 +26,7 @@ import { planNextImage } from '../images/next-image.ts';
 import { SpareImages } from '../images/spare-images.ts';
 import { readNeededKeys, withinDeadline } from '../key-lists/compare.ts';
 import { backupProblem } from '../lifecycle/back-up-now.ts';
-import { type HsmBackup, rankBackups } from '../lifecycle/hsm-backups.ts';
+import { type HsmBackup, rankBackups, withRevertedLast } from '../lifecycle/hsm-backups.ts';
 import { isDead } from '../lifecycle/hsm-problem.ts';
 import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '../lifecycle/restore-plan.ts';
 import { describeMade, hsmBackupTable } from '../model/backup.ts';
@@ -240,7 +240,8 @@ export class ClusterImages {
     const present = [...own.map((image) => ({ ...image, account, id: image.backupId })), ...stored]
       .filter(({ id }) => existsSync(join(hsmBackupsPath(this.#data), id)))
       .sort((a, b) => b.created - a.created);
-    const best = cluster === undefined ? present[0] : await this.#chooseFrom(present, cluster);
+    const preferred = withRevertedLast(present);
+    const best = cluster === undefined ? preferred[0] : await this.#chooseFrom(preferred, cluster);
     return { images: own, ...(best && { newest: { id: best.id, created: best.created } }) };
   }
 

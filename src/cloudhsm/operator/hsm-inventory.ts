@@ -9,7 +9,7 @@ import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
 import { hsmProblem } from '../lifecycle/hsm-problem.ts';
 import { compareHsms, findKeySource } from '../lifecycle/missing-keys.ts';
 import { describeUncopiedSecrets } from '../lifecycle/uncopied-secrets.ts';
-import { type ClusterRecord, membersOf } from '../model/cluster.ts';
+import { type ClusterRecord, isReverted, membersOf } from '../model/cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 
@@ -32,6 +32,8 @@ export interface HsmInventory {
   readonly lackingKeys: readonly string[];
   /** The clusters whose HSMs lack KMS keys that no backup and no related cluster has. */
   readonly lostKeys: readonly string[];
+  /** The clusters with an HSM that was reverted to an earlier state. */
+  readonly reverted: readonly string[];
   /**
    * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
    * epoch.
@@ -69,6 +71,7 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
     }),
     lackingKeys: having('recoverable'),
     lostKeys: having('lost'),
+    reverted: all.filter(isReverted).map(({ id }) => id),
     hsms: all.flatMap((cluster) =>
       membersOf(cluster).map((hsm) => ({
         id: hsm.id,

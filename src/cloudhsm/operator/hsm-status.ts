@@ -66,6 +66,7 @@ const cluster = structure(
     'HsmBackupId',
     'HsmBackupCreated',
     'Problem',
+    'RevertedHsms',
   ],
 );
 const keyStore = structure(

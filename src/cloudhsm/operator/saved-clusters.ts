@@ -43,6 +43,8 @@ export const savedClusterMembers = {
   /** The KMS keys that the HSMs lack, and whether a backup or a related cluster may have any of them. */
   KeysMissingFromHsms: listOf(text),
   IsRecoverable: flag,
+  /** The HSMs that were reverted to an earlier state. Absent if there are none. */
+  RevertedHsms: listOf(text),
 } as const;
 export const savedClusterShape = structure(savedClusterMembers, [
   'Device',
@@ -50,6 +52,7 @@ export const savedClusterShape = structure(savedClusterMembers, [
   'HsmBackupId',
   'HsmBackupCreated',
   'Problem',
+  'RevertedHsms',
 ]);
 export type ShownSavedCluster = ValueOf<typeof savedClusterShape>;
 
@@ -74,4 +77,5 @@ export const shownSavedCluster = (cluster: ClusterBackupStatus): ShownSavedClust
   FirstMissingKeys: cluster.missingFromBackup ?? [],
   KeysMissingFromHsms: cluster.missingFromHsms,
   IsRecoverable: cluster.isRecoverable,
+  ...(cluster.revertedHsms.length > 0 && { RevertedHsms: cluster.revertedHsms }),
 });

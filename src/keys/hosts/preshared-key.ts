@@ -24,8 +24,6 @@ export interface HostKind {
   readonly mark: string;
   /** The version of its messages. */
   readonly version: number;
-  /** The version of the previous release, if that differs. Both ends accept it too. */
-  readonly previousVersion?: number;
 }
 
 export const HSM_HOST: HostKind = {
@@ -33,7 +31,6 @@ export const HSM_HOST: HostKind = {
   noun: 'HSM',
   mark: 'hsm-host-id',
   version: 8,
-  previousVersion: 7,
 };
 
 export const KEY_HOST: HostKind = {

@@ -8,8 +8,6 @@ import type { Term } from '@lockholm/base/scheduling/term';
 import type { FieldType } from '@lockholm/base/wire/codec';
 import { routesOf } from '@lockholm/base/wire/link';
 import type { Commits } from '../hosts/last-commit.ts';
-import { HSM_HOST } from '../hosts/preshared-key.ts';
-import { agreedVersion } from '../hosts/tls.ts';
 import { HsmLink } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
@@ -75,8 +73,6 @@ export class HostClient {
    * encrypts them, or empty.
    */
   backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
-  /** Whether the host understands the messages about key lists. A host of the previous release does not. */
-  listsKeys = true;
   /** The ids of machines that were marked as lost. Such a host is only asked to identify itself. */
   markedLost: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
@@ -135,7 +131,6 @@ export class HostClient {
     }
     this.#isRequested = false;
     this.problem = undefined;
-    this.listsKeys = agreedVersion(socket) !== HSM_HOST.previousVersion;
     const replaced = this.#link;
     this.#forgetLink();
     replaced?.close();

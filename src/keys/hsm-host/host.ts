@@ -130,7 +130,6 @@ export class Host {
         return {};
       },
       remove: ({ hsmId }) => this.#remove(hsmId),
-      backup: (request) => this.#backUp({ ...request, keepsFolder: false }),
       backupWithKeys: (request) => this.#backUp(request),
       listKeys: ({ hsmId }) => this.#require(hsmId).link().call('listKeys', {}),
       checkBackup: ({ backupId }) => this.#backups.check(backupId),
@@ -163,7 +162,6 @@ export class Host {
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
       measureDisks: async () => ({ disks: await this.#gauge.refresh() }),
       backupTarget: () => this.#images.describeTarget(),
-      makeImage: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
       makeImageWithKeys: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
       readImage: (request) => this.#images.read(request),
       writeBackup: async (request) => {

@@ -172,12 +172,6 @@ export class HsmHosts {
     return location && this.find(location)?.status(hsmId);
   }
 
-  /** Whether the HSM's host can list keys. False if the host is not connected. */
-  listsKeys(hsmId: string): boolean {
-    const location = this.#locations.get(hsmId);
-    return location !== undefined && this.find(location)?.listsKeys === true;
-  }
-
   /** Returns the HSM's last reported state, or undefined if it is not known. */
   state(hsmId: string): HsmState | undefined {
     const status = this.status(hsmId);

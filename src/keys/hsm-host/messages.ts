@@ -64,9 +64,8 @@ const target = struct({
 
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
-const madeBackup = { size: u32, sha256, keys: u32, hostOpens: flag } as const;
-const madeImage = { ...madeBackup, size: imageSize } as const;
 const keyList = { handles: keyListField } as const;
+const madeBackup = { size: u32, sha256, keys: u32, hostOpens: flag, ...keyList } as const;
 
 /**
  * The status of an HSM.
@@ -171,11 +170,6 @@ export const toHost = {
   initialize: define(3, struct({ ...hsm, certificate: text, trustAnchor: text }), empty),
   /** Ends the HSM's process, then overwrites and removes its files. Succeeds if that was done before. */
   remove: define(4, struct(hsm), empty),
-  /**
-   * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is
-   * true if the host secret can open it too.
-   */
-  backup: define(5, struct({ ...hsm, ...backup }), struct(madeBackup)),
   /** Deletes a backup file. Succeeds if it was already deleted. */
   removeBackup: define(6, struct(backup), empty),
   /**
@@ -208,11 +202,6 @@ export const toHost = {
    * recovery key, or empty.
    */
   backupTarget: define(16, empty, target),
-  /**
-   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's previous image.
-   * `size` and `sha256` describe what the server gets. `not-allowed`: the host has no target.
-   */
-  makeImage: define(17, struct(hsm), struct(madeImage)),
   /** Returns the next part of the image. The host forgets the image after its last part. */
   readImage: define(18, struct({ ...hsm, offset: u32 }), struct({ part: bytes })),
   /**
@@ -224,21 +213,19 @@ export const toHost = {
   /** Returns the space under each folder that the host writes to. */
   measureDisks: define(20, empty, diskReport),
 
-  // The following messages need version 8 of the protocol (`HostClient.listsKeys`). A host of version 7
-  // closes the connection if it receives one.
   /** Returns the key list of an active HSM (keys/hsm/protocol/key-list.ts). */
   listKeys: define(21, struct(hsm), struct(keyList)),
   /**
-   * Like `backup`, and also returns the backup's key list. With `keepsFolder`, a host whose target is a
-   * folder leaves the cluster's file there unchanged.
+   * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is
+   * true if the host secret can open it too. With `keepsFolder`, a host whose target is a folder leaves the
+   * cluster's file there unchanged.
    */
-  backupWithKeys: define(
-    22,
-    struct({ ...hsm, ...backup, keepsFolder: flag }),
-    struct({ ...madeBackup, ...keyList }),
-  ),
-  /** Like `makeImage`, and also returns the image's key list. */
-  makeImageWithKeys: define(23, struct(hsm), struct({ ...madeImage, ...keyList })),
+  backupWithKeys: define(22, struct({ ...hsm, ...backup, keepsFolder: flag }), struct(madeBackup)),
+  /**
+   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's previous image.
+   * `size` and `sha256` describe what the server gets. `not-allowed`: the host has no target.
+   */
+  makeImageWithKeys: define(23, struct(hsm), struct({ ...madeBackup, size: imageSize })),
   /**
    * Reads the file of a backup, and returns its hash and its header. The header is empty if the file is not a
    * backup. `not-found`: the host has no such file.
@@ -254,7 +241,6 @@ export const leaderMessages: readonly (keyof typeof toHost)[] = [
   'run',
   'initialize',
   'remove',
-  'backup',
   'backupWithKeys',
   'removeBackup',
   'copyBackup',

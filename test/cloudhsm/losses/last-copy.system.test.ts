@@ -31,6 +31,7 @@ const imagesOf = (site: Site) => readdirSync(site.path('repository', 'clusters')
 const createHsm = (site: Site, ClusterId = site.clusterId, AvailabilityZone = 'us-east-1a') =>
   site.api.call(cloudhsm, 'CreateHsm', { ClusterId, AvailabilityZone });
 const REFUSED = { code: 'CloudHsmClusterInvalidConfigurationException', message: /key-store restore/ };
+const ACCEPT = 'lockholm key-store restore vault --accept-reverted --yes';
 
 async function prune(site: Site): Promise<void> {
   const { code, output } = await site.operate('backup prune --now --yes');
@@ -78,6 +79,8 @@ for (const place of ['the server', 'a tenant’s host'] as const)
     );
 
     for (const { id } of keys) await site.succeed(`lockholm key delete ${id} --yes`);
+    await assert.rejects(site.createKey(), REFUSED);
+    await site.succeed(ACCEPT);
     await site.createKey();
     await prune(site);
     assert.ok(!imagesOf(site).some((name) => name.endsWith(Image?.BackupId ?? '')));
@@ -235,11 +238,10 @@ for (const isReverted of [false, true])
     const { output } = await site.run(printedCommand(status, 'key-store restore'));
     const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
     assert.notEqual(connect, '', status + output);
-    await site.succeed(restore);
+    await site.succeed(isReverted ? `${restore} --yes` : restore);
     await site.succeed(disconnect);
     await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(status + output));
     await site.succeed(connect);
-    if (isReverted) await recover(site);
     assert.ok(await site.decrypts(key));
   });
 
@@ -304,7 +306,7 @@ test('reverted HSMs do not overwrite the backup folder of their machine', async 
   assert.deepEqual(readFileSync(site.path('private', site.clusterId)), readFileSync(site.path('last-copy')));
 
   const { code, output } = await site.run('lockholm key-store restore vault');
-  assert.equal(code, 3);
+  assert.equal(code, 1);
   assert.match(output, /files are missing.*`init --restore` with --from/s);
   const restore = 'lockholm init --as tenant-hsm-host --profile shop --restore home/lockholm-secrets';
   await site.succeed(`${restore} ${site.initFlags} --from private --yes`);
@@ -319,7 +321,7 @@ test('the owner of a host can restore its image, although another backup lacks f
   await cp(file, site.path('older'));
   await losses['the machine is reverted'](site);
   await cp(site.path('older'), file);
-  await site.run('lockholm key-store unlock vault');
+  await site.run(ACCEPT);
   for (const { id } of older) await site.succeed(`lockholm key delete ${id} --yes`);
   const newer = await site.createKey();
   for (const { id } of older) await site.api.call(kms, 'CancelKeyDeletion', { KeyId: id });

@@ -30,6 +30,9 @@ async function whileStopped(site: Site, work: () => Promise<unknown>): Promise<v
   await site.startMachine();
 }
 
+const revert = (site: Site): Promise<void> =>
+  whileStopped(site, () => site.copy(site.path('snapshot'), site.machineFolder));
+
 export const losses = {
   'one HSM is altered': (site: Site) => alter(site, 1),
   'both HSMs are altered': (site: Site) => alter(site, 2),
@@ -49,8 +52,11 @@ export const losses = {
     for (const { HsmId } of await site.hsms())
       await site.succeed(`lockholm hsm mark-lost ${HsmId} --erase --yes`);
   },
-  'the machine is reverted': (site: Site) =>
-    whileStopped(site, () => site.copy(site.path('snapshot'), site.machineFolder)),
+  'the machine is reverted': revert,
+  async 'the machine is reverted after a login'(site: Site) {
+    await site.succeed(`lockholm hsm user list ${site.asAdmin}`);
+    await revert(site);
+  },
   async 'the machine is destroyed'(site: Site) {
     await site.stopMachine();
     // Without a continuous backup, the guide has the tenant copy this folder off the machine.

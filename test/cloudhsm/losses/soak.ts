@@ -61,7 +61,7 @@ class Sequence {
 
   #isPossible(loss: Loss): boolean {
     const { place, hasBackup } = this.#site;
-    if (loss === 'the machine is reverted') return this.#hasSnapshot;
+    if (loss.startsWith('the machine is reverted')) return this.#hasSnapshot;
     // Without a continuous backup, nothing is left of the operator's host to restore from.
     if (loss === 'the machine is destroyed')
       return place === 'a tenant’s host' || (place !== 'the server' && hasBackup);

@@ -39,6 +39,8 @@ export const OTHER_ROWS: readonly Row[] = [
   ['the machine is reverted', 'the server', 'daily', 'older'],
   ['the machine is reverted', 'the operator’s host', 'continuous', 'newer'],
   ['the machine is reverted', 'the operator’s host', 'daily', 'older'],
+  ['the machine is reverted after a login', 'the server', 'daily', 'older'],
+  ['the machine is reverted after a login', 'the operator’s host', 'continuous', 'newer'],
   ['the machine is destroyed', 'the operator’s host', 'continuous', 'newer'],
   ['the machine is destroyed', 'a tenant’s host', 'continuous', 'newer'],
   ['the machine is destroyed', 'a tenant’s host', 'daily', 'older'],
@@ -50,7 +52,7 @@ export function testLosses(rows: readonly Row[]): void {
       const site = await Site.start(place, backup === 'continuous');
       t.after(() => site.stop());
       t.after(() => t.passed || t.diagnostic(site.serverLog));
-      if (loss === 'the machine is reverted') await takeSnapshot(site);
+      if (loss.startsWith('the machine is reverted')) await takeSnapshot(site);
       const older = await site.createKey();
       const daily = await site.backUp();
       const keys = newest === 'older' ? [older] : [older, await site.createKey()];
@@ -69,6 +71,6 @@ export function testLosses(rows: readonly Row[]): void {
       assert.ok(await site.decrypts(await site.createKey()));
       if (!site.hasBackup) await site.backUp();
       await site.succeed('lockholm key-store drill vault');
-      assert.doesNotMatch((await site.operate('status')).output, /Hsm(?:KeysMissing|Tampered)|LACK/);
+      assert.doesNotMatch((await site.operate('status')).output, /Hsm(?:KeysMissing|Tampered|Reverted)|LACK/);
     });
 }

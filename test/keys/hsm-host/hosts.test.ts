@@ -78,7 +78,7 @@ test('a host refuses every change from a node that has not claimed it', async (t
     () => node.call('run', run),
     () => node.call('initialize', { ...hsm, certificate: '', trustAnchor: '' }),
     () => node.call('remove', hsm),
-    () => node.call('backup', { ...hsm, backupId }),
+    () => node.call('backupWithKeys', { ...hsm, backupId, keepsFolder: false }),
     () => node.call('removeBackup', { backupId }),
   ])
     await assert.rejects(change(), { code: 'not-allowed' });

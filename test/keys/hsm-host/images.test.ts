@@ -101,7 +101,7 @@ test('a backup of a development version in the backup folder is never overwritte
 
 test('a host with another protocol version is refused, and both ends say why', async (t) => {
   const key = Buffer.alloc(32, 1);
-  const kind = { ...HSM_HOST, version: 6, previousVersion: 5 };
+  const kind = { ...HSM_HOST, version: 7 };
   const logged = Promise.withResolvers<unknown>();
   const log = (_event: string, facts: unknown) => logged.resolve(facts);
   const listener = new ServerListener({ kind, key, log, requestPair: () => assert.fail() });

@@ -184,7 +184,8 @@ test('the key gives access only to HSM files and backups, and a wrong key gives 
     for (const ask of [
       (client: HostClient) => client.call('removeBackup', { backupId: '../../precious' }),
       (client: HostClient) => client.call('remove', { hsmId: '../../precious' }),
-      (client: HostClient) => client.call('backup', { hsmId: '..', backupId: '../../precious' }),
+      (client: HostClient) =>
+        client.call('backupWithKeys', { hsmId: '..', backupId: '../../precious', keepsFolder: false }),
     ]) {
       const client = dial(keyFile);
       await waitFor('the host', async () => client.machineId);

@@ -219,18 +219,14 @@ const writeUnder = (alias: string) =>
     echo $name >> written`);
 
 test('the server’s key store passes its drill, and takes new keys', async () => {
-  // The drill exits with code 3 until the unlocked HSMs have replaced the previous release's backup.
   await server.waitFor('lockholm key-store drill safe', asOwner);
   await server.run('lockholm key create device-upgraded --key-store safe', asOwner);
   await writeUnder('device-upgraded');
 });
 
-const CREATE_TENANT_KEY = 'lockholm key create tenant-upgraded --key-store vault --profile shop';
-
-test('the tenant’s key store refuses new keys until its host is upgraded, and the older command works', async () => {
-  const { code, stderr } = await tenant.attempt(CREATE_TENANT_KEY);
-  assert.equal(code, 1, stderr);
-  assert.match(stderr, /The host of the HSMs runs an earlier release, .* Upgrade it/);
+test('the tenant’s key store takes new keys before its host is upgraded, and the older command works', async () => {
+  await tenant.run('lockholm key create tenant-before --key-store vault --profile shop');
+  await writeUnder('tenant-before');
   await tenant.waitFor('lockholm key-store drill vault --profile shop');
   await tenant.run('lockholm audit verify --profile shop');
 });
@@ -244,7 +240,7 @@ test('the key host’s upgrade loses nothing, and its record of key usage has al
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
 });
 
-test('the upgrade of the tenant’s HSM host loses nothing, and its key store takes new keys again', async (t) => {
+test('the upgrade of the tenant’s HSM host loses nothing, and its key store takes new keys', async (t) => {
   await runOnTenantHost(UNPACK);
   await underWriters(t, async () => {
     await runOnTenantHost(SWAP);
@@ -252,7 +248,8 @@ test('the upgrade of the tenant’s HSM host loses nothing, and its key store ta
   });
   await assertVersion(tenant, lockholmVersion());
   await tenant.waitFor('lockholm key-store drill vault --profile shop');
-  await tenant.run(`${CREATE_TENANT_KEY}; lockholm audit verify --profile shop`);
+  await tenant.run('lockholm key create tenant-upgraded --key-store vault --profile shop');
+  await tenant.run('lockholm audit verify --profile shop');
   await writeUnder('tenant-upgraded');
 });
 

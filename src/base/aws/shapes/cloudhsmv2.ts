@@ -80,7 +80,8 @@ export type HsmStateCode =
   | 'SYNCHRONIZING'
   | 'HALTED'
   | 'FILES_MISSING'
-  | 'ZEROIZED';
+  | 'ZEROIZED'
+  | 'REVERTED';
 
 export interface Hsm {
   readonly AvailabilityZone?: string | undefined;
@@ -431,6 +432,7 @@ export const hsmStateCodeValues = [
   'HALTED',
   'FILES_MISSING',
   'ZEROIZED',
+  'REVERTED',
 ] as const;
 const hsmStateCode: Shape = { type: 'string', enum: hsmStateCodeValues };
 

@@ -80,7 +80,7 @@ const advices: Partial<Record<HsmErrorCode, string>> = {
   'wrong-credential':
     'A restored HSM needs the code that was valid when its backup was made. Other HSMs need the newest code.',
   untrusted:
-    'It got neither the code nor a key. Its files were altered or rolled back, or it is being impersonated: put them back as ' +
+    'It got neither the code nor a key. Its files were altered, or it is being impersonated: put them back as ' +
     'they were, or delete this HSM and create another one.',
 };
 
@@ -93,7 +93,7 @@ async function unlockOne({ connection, where }: ConnectedHsm, code: string): Pro
       seen: await lastSeenGeneration(connection.peer.hsmId),
     });
   } catch (error) {
-    const advice = error instanceof HsmError ? advices[error.code] : undefined;
+    const advice = error instanceof HsmError && error.detail === undefined ? advices[error.code] : undefined;
     if (advice === undefined) throw error;
     throw new Failure(`${where}: ${(error as HsmError).message}. ${advice}`, undefined, error);
   }

@@ -12,6 +12,7 @@ import { identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import { type HsmState, hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import type { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { poll, showStep } from '../../client/task.ts';
 import { adviseOnError } from '../../hsm-client/advice.ts';
 import {
@@ -51,25 +52,28 @@ const RECONNECT_MS = 15_000;
 /**
  * Unlocks the cluster's locked HSMs, and waits until each HSM has either verified its files or halted. It
  * waits only briefly for an HSM that may never be ready. The cluster's profile MUST be saved on this machine.
+ * Returns the ids of the HSMs that stay locked, because their files are older than this client has seen.
  */
-export async function unlockHsms(opening: HsmUnlocking): Promise<void> {
+export async function unlockHsms(opening: HsmUnlocking): Promise<readonly string[]> {
+  const refused: string[] = [];
   const patience = performance.now() + RECONNECT_MS;
   const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
     const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
-    const hasDead = Hsms.some(({ StateCode }) => isDeadHsm(StateCode));
+    const hasDead = refused.length > 0 || Hsms.some(({ StateCode }) => isDeadHsm(StateCode));
     const mayBeStuck = ({ State, StateCode }: cloudhsm.Hsm): boolean =>
       State === 'DELETE_IN_PROGRESS' ||
       StateCode === 'MACHINE_UNAVAILABLE' ||
       (StateCode === 'SYNCHRONIZING' && !hasDead);
-    const waiting = Hsms.filter((hsm) =>
+    const waiting = Hsms.filter(({ HsmId = '' }) => !refused.includes(HsmId)).filter((hsm) =>
       mayBeStuck(hsm)
         ? performance.now() < patience
         : hsm.StateCode === 'LOCKED' || hsm.StateCode === 'STARTING' || hsm.StateCode === 'RESTORING',
     );
-    await unlockLocked(waiting, opening);
+    refused.push(...(await unlockLocked(waiting, opening)).refused);
     return waiting;
   };
   await poll(step, describeWaiting);
+  return refused;
 }
 
 /**
@@ -86,7 +90,8 @@ export async function activateHsms(opening: HsmActivation): Promise<void> {
       ({ State, StateCode }) =>
         State !== 'ACTIVE' && (State !== 'DEGRADED' || StateCode !== 'MACHINE_UNAVAILABLE'),
     );
-    const joining = await unlockLocked(waiting, opening);
+    const { joining, refused } = await unlockLocked(waiting, opening);
+    requireNoneRefused(opening, refused);
     // Approve last. An approval may have to wait for other administrators, and that must not leave an HSM
     // locked.
     for (const hsm of joining) {
@@ -107,19 +112,35 @@ export async function activateHsms(opening: HsmActivation): Promise<void> {
 const describeWaiting = (hsms: readonly cloudhsm.Hsm[]): string | undefined =>
   hsms.length === 0 ? undefined : hsms.map(hsmText).join('\n');
 
-/** Unlocks those of the HSMs that are locked, and returns those that are waiting to join. */
-async function unlockLocked(
-  hsms: readonly cloudhsm.Hsm[],
-  opening: HsmUnlocking,
-): Promise<readonly cloudhsm.Hsm[]> {
+/** Throws a Failure that names the next step, if the client has refused to unlock any HSM. */
+export function requireNoneRefused(
+  { api, clusterId }: Pick<HsmActivation, 'api' | 'clusterId'>,
+  refused: readonly string[],
+): void {
+  if (refused.length === 0) return;
+  throw new Failure(
+    [
+      ...refused.map((id) => `${id} stays locked, because its files are older than at your last login.`),
+      'To restore reverted HSMs, or to accept their state:',
+      `  ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
+    ].join('\n'),
+  );
+}
+
+/**
+ * Unlocks those of the HSMs that are locked. Returns those that are waiting to join, and the ids of those that
+ * are refused as reverted.
+ */
+async function unlockLocked(hsms: readonly cloudhsm.Hsm[], opening: HsmUnlocking) {
   const joining: cloudhsm.Hsm[] = [];
+  const refused: string[] = [];
   for (const hsm of hsms) {
     if (hsm.StateCode === 'MACHINE_UNAVAILABLE') continue;
     const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
-    if (state === 'locked') await unlockHsm(hsm, opening);
+    if (state === 'locked' && (await unlockHsm(hsm, opening)) === 'refused') refused.push(hsm.HsmId ?? '');
     if (state === 'joining') joining.push(hsm);
   }
-  return joining;
+  return { joining, refused };
 }
 
 async function connectUnverified(address: TcpAddress): Promise<HsmConnection> {
@@ -146,7 +167,10 @@ async function stateAt(address: TcpAddress): Promise<HsmState | undefined> {
  * backup. It must therefore be on this machine, or on a machine that the user has named. Such an
  * unauthenticated connection never receives the key of an existing HSM's files.
  */
-async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: HsmUnlocking): Promise<void> {
+async function unlockHsm(
+  hsm: cloudhsm.Hsm,
+  { clusterId, data, hsmsOn, code }: HsmUnlocking,
+): Promise<'tried' | 'refused'> {
   const unlockCode = await code();
   const address = reportedAddress(hsm, hsmsOn);
   const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
@@ -161,6 +185,7 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: H
   try {
     await unlock(connection, unlockCode, { seen: await lastSeenGeneration(connection.peer.hsmId) });
   } catch (error) {
+    if (error instanceof HsmError && error.detail?.kind === 'reverted') return 'refused';
     if (error instanceof HsmError && error.code === 'wrong-credential')
       throw new Failure(`The unlock code is not the one that opens ${hsm.HsmId} of ${clusterId}.`);
     // The HSM has found its files altered or outdated. The caller sees that in its state.
@@ -169,6 +194,7 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: H
   } finally {
     connection.close();
   }
+  return 'tried';
 }
 
 async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: HsmActivation): Promise<void> {

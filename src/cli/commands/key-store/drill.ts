@@ -15,7 +15,7 @@ import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { lackText, requireNoRelatedKeys } from './missing-keys.ts';
+import { lackText, requireNoRelatedKeys, revertedText } from './missing-keys.ts';
 import { openBackup } from './open-backup.ts';
 import { USER_HELP } from './options.ts';
 import { findClusterSecrets, SECRETS_HELP } from './secrets.ts';
@@ -46,7 +46,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   await requireNoRelatedKeys(api, clusterId, report);
   const secrets = await findClusterSecrets(clusterId, name, options);
   const backup = await openBackup(api, clusterId, report, secrets, options.from);
-  const { id, source, keys, missingKeys, isPartial, isUnopened } = backup;
+  const { id, source, keys, missingKeys, isPartial } = backup;
   const { HsmMissingKeyIds, Problem } = report;
   const unread = options.from === undefined ? report.UnreadBackupId : undefined;
   const device = deviceOf(await describeCluster(api, clusterId));
@@ -56,9 +56,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
     pendingText('The HSMs lack', report.PendingDeletion?.HsmMissingKeyIds),
   ].join('');
   const lines = [
-    isUnopened
-      ? `The secrets were NOT TRIED on ${source}, because its host runs an earlier release. ${comparison}`
-      : `The secrets open ${clusterId} in ${source}. ${comparison}`,
+    `The secrets open ${clusterId} in ${source}. ${comparison}`,
     ...(Problem !== undefined && device === undefined && options.from === undefined ? [Problem] : []),
   ];
   if (options.json)
@@ -74,11 +72,13 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
     const next = `To restore them: ${commandLine(api.target, 'key-store', 'restore', name)}`;
     throw new Failure([...lines, lackText(clusterId, HsmMissingKeyIds), next].join('\n'));
   }
+  if (report.RevertedHsmIds !== undefined)
+    throw new Failure([...lines, revertedText(api, clusterId, report.RevertedHsmIds)].join('\n'));
   const renew = `To create a newer backup, the operator runs: lockholm hsm backup --cluster-id ${clusterId}`;
   if (missingKeys?.length) throw new Failure([...lines, renew].join('\n'));
-  if (missingKeys === undefined || isUnopened) {
+  if (missingKeys === undefined) {
     process.exitCode = EXIT_INCOMPLETE;
-    if (!isPartial) lines.push(`A backup can be checked if a host of this release has made it. ${renew}`);
+    if (!isPartial) lines.push(renew);
   }
   if (unread !== undefined) {
     process.exitCode = EXIT_INCOMPLETE;

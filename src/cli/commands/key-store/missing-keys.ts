@@ -13,6 +13,10 @@ import { findStoreOf } from './store.ts';
 export const lackText = (clusterId: string, keys: readonly string[]): string =>
   `The HSMs of ${clusterId} LACK the KMS keys ${namedKeys(keys)}.`;
 
+export const revertedText = ({ target }: ApiClient, clusterId: string, hsmIds: readonly string[]): string =>
+  `These HSMs were REVERTED to an earlier state: ${hsmIds.join(', ')}. To restore them, or to accept that state:\n` +
+  `  ${commandLine(target, 'key-store', 'restore', clusterId)}`;
+
 /** Whether one of the cluster's own backups has or may have a key that the HSMs lack. */
 export const isInBackup = ({ Image, Alternatives = [] }: model.BackupReport): boolean =>
   Image?.MissingKeys === 0 || Alternatives.length > 0;

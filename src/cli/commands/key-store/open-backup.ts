@@ -45,8 +45,6 @@ export interface OpenedBackup extends KeyComparison {
   readonly missingPendingKeys: readonly string[];
   /** If the backup is a file on one of the HSMs' machines, a zone of that machine. */
   readonly zone?: string | undefined;
-  /** Set if the machine could not supply the backup's header, so that the unlock code was not tried. */
-  readonly isUnopened?: true;
 }
 
 type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
@@ -82,19 +80,17 @@ export async function openBackup(
     );
   if (image.Target === 'recovery-key')
     return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, report);
-  const { trustAnchor } = secrets;
-  const opened = {
+  const code = await secrets.unlockCode();
+  explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), code));
+  return {
     id: image.BackupId,
     source,
     blob: undefined,
-    trustAnchor,
+    trustAnchor: secrets.trustAnchor,
     zone: image.AvailabilityZone,
     missingPendingKeys: report.PendingDeletion?.NewerKeyIds ?? [],
+    ...comparisonIn(report),
   };
-  if (image.Part.length === 0) return { ...opened, ...comparisonIn(report), isUnopened: true };
-  const code = await secrets.unlockCode();
-  explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), code));
-  return { ...opened, ...comparisonIn(report) };
 }
 
 /**

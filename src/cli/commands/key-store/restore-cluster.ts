@@ -31,12 +31,19 @@ import { readState, writePrivateFile, writeState } from '../../installation/user
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { activateHsms, type HsmActivation } from './activate-hsms.ts';
+import { activateHsms, type HsmActivation, unlockHsms } from './activate-hsms.ts';
 import { reconnectStore } from './connect.ts';
 import type { MachineOptions } from './machine-options.ts';
-import { giveUpText, isInBackup, lackText, withoutFileText } from './missing-keys.ts';
+import { giveUpText, isInBackup, lackText, revertedText, withoutFileText } from './missing-keys.ts';
 import type { OpenedBackup } from './open-backup.ts';
-import { isUnreachable, type Progress, type RestorePlan, readReport, taskOf } from './restore-plan.ts';
+import {
+  isUnreachable,
+  type Progress,
+  type RestorePlan,
+  type RestoreRequest,
+  readReport,
+  taskOf,
+} from './restore-plan.ts';
 import { findServerKeeping, recordRecoveryFolder } from './secrets-folder.ts';
 import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 import { findStoreOf, requireStore } from './store.ts';
@@ -108,7 +115,7 @@ async function removeHsms({ api, clusterId: ClusterId, replaced }: RestorePlan):
   await awaitCluster(api, ClusterId, ({ Hsms = [] }) => !Hsms.some(isReplaced));
 }
 
-/** Describes the HSMs and keys that are still missing, and sets the exit code if they can be recovered. */
+/** Describes the HSMs and keys that are still lost, and sets the exit code if they can be recovered. */
 async function describeRemainingFaults(api: ApiClient, clusterId: string): Promise<readonly string[]> {
   const { Hsms = [] } = await describeCluster(api, clusterId);
   const lines = Hsms.filter((hsm) => isDeadHsm(hsm.StateCode) || isUnreachable(hsm)).map((hsm) =>
@@ -116,10 +123,12 @@ async function describeRemainingFaults(api: ApiClient, clusterId: string): Promi
       ? `${hsmText(hsm)}\nIf its machine is permanently lost: ${commandLine(api.target, 'hsm', 'mark-lost', hsm.HsmId ?? '')}`
       : `${hsm.HsmId} cannot be used. To replace it: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
   );
+  const report = await readReport(api, clusterId);
+  if (!(report instanceof ApiFailure) && report.RevertedHsmIds !== undefined)
+    lines.push(revertedText(api, clusterId, report.RevertedHsmIds));
   if (lines.length > 0) process.exitCode = EXIT_INCOMPLETE;
   const missing = (await findStoreOf(api, clusterId))?.MissingKeys?.map(({ KeyId = '' }) => KeyId);
   if (missing === undefined) return lines;
-  const report = await readReport(api, clusterId);
   const lacks = lackText(clusterId, missing);
   const isRestorable =
     !(report instanceof ApiFailure) && (isInBackup(report) || report.Related !== undefined);
@@ -171,10 +180,24 @@ function needsNewPassword(
 }
 
 /**
+ * Saves the cluster's profile, and unlocks its HSMs. Returns the ids of those that are refused as reverted.
+ * The caller MUST have checked that the CA in the secrets is the cluster's.
+ */
+export async function unlockWithSecrets(
+  { api, clusterId, secrets }: RestoreRequest,
+  data: string,
+  hsmsOn: string | undefined,
+): Promise<readonly string[]> {
+  const store = await findStoreOf(api, clusterId);
+  await saveProfile({ api, clusterId, secrets, backup: undefined }, store?.CustomKeyStoreName, hsmsOn);
+  return unlockHsms({ api, clusterId, data, hsmsOn, code: secrets.unlockCode });
+}
+
+/**
  * Saves the cluster's connection details (its profile) on this machine, so that later commands, such as `hsm
  * unlock`, need no options.
  */
-export async function saveProfile(
+async function saveProfile(
   { api, clusterId, secrets, backup }: Pick<RestorePlan, 'api' | 'clusterId' | 'secrets' | 'backup'>,
   keyStore: string | undefined,
   host: string | undefined,

@@ -1,8 +1,8 @@
 /**
  * Decides how a cluster gets its keys back, and describes what that loses. Planning changes nothing.
  *
- * If an HSM with every KMS key remains, only the dead HSMs are replaced, and they get their keys from that
- * HSM. Otherwise all HSMs are replaced from one backup, because backups are never merged.
+ * If an intact HSM with every KMS key remains, only the dead and the reverted HSMs are replaced, and they get
+ * their keys from that HSM. Otherwise all HSMs are replaced from one backup, because backups are never merged.
  */
 
 import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
@@ -10,7 +10,7 @@ import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
-import { readTaskProgress } from '../../client/task.ts';
+import { poll, readTaskProgress } from '../../client/task.ts';
 import {
   hasCompleteHsm,
   keysText,
@@ -35,6 +35,8 @@ export interface RestoreRequest {
    * unreachable HSM is then expected to return.
    */
   readonly lost?: readonly string[];
+  /** The ids of the HSMs that this client has refused to unlock, because it has seen newer files. */
+  readonly refused?: readonly string[];
   /** The backup that the owner has chosen. */
   readonly backupId?: string | undefined;
   /** A folder of backups to use instead of the server's. */
@@ -45,6 +47,8 @@ export interface RestoreRequest {
 export interface Diagnosis extends RestoreRequest {
   /** The cluster before any HSM was replaced. */
   readonly cluster: cloudhsm.Cluster;
+  /** The ids of the HSMs that the server or this client has found to be reverted, and that are not dead. */
+  readonly reverted: readonly string[];
   /** The HSMs to remove first. */
   readonly replaced: readonly cloudhsm.Hsm[];
   /** Undefined if it could not be read, which is tolerated only while an HSM with keys remains. */
@@ -87,19 +91,43 @@ export const readReport = (api: ApiClient, ClusterId: string, BackupId?: string)
     throw error;
   });
 
-/** Returns the diagnosis by which only the dead HSMs are replaced. */
+/** Returns the diagnosis by which only the dead and the reverted HSMs are replaced. */
 const keepingHsms = (diagnosis: Omit<Diagnosis, 'replaced' | 'needsBackup'>): Diagnosis => ({
   ...diagnosis,
-  replaced: (diagnosis.cluster.Hsms ?? []).filter(({ StateCode }) => isDeadHsm(StateCode)),
+  replaced: (diagnosis.cluster.Hsms ?? []).filter(
+    ({ HsmId = '', StateCode }) => isDeadHsm(StateCode) || diagnosis.reverted.includes(HsmId),
+  ),
   needsBackup: false,
 });
+
+/** How long two active HSMs may take to connect to each other. */
+const MEETING_MS = 15_000;
+
+/**
+ * Reads the server's comparison, and then the cluster. If only some active HSMs are known to be reverted, it
+ * waits until they have met the others. Either the reverted ones then halt, or the others prove reverted too.
+ */
+export async function readSettled({ api, clusterId, backupId, refused = [] }: RestoreRequest) {
+  const patience = performance.now() + MEETING_MS;
+  const read = async () => {
+    // Compare first, because an HSM notices altered files when it lists its keys.
+    const answer = await readReport(api, requireClusterId(clusterId), backupId);
+    const cluster = await describeCluster(api, clusterId);
+    const found = [...refused, ...((answer instanceof ApiFailure ? undefined : answer.RevertedHsmIds) ?? [])];
+    const isReverted = ({ HsmId = '', StateCode }: cloudhsm.Hsm) =>
+      StateCode === 'REVERTED' || (found.includes(HsmId) && !isDeadHsm(StateCode));
+    const { Hsms = [] } = cluster;
+    const active = Hsms.filter(({ State }) => State === 'ACTIVE');
+    const isSettled = active.every(isReverted) || !active.some(isReverted) || performance.now() > patience;
+    return { answer, cluster, reverted: Hsms.filter(isReverted).map(({ HsmId = '' }) => HsmId), isSettled };
+  };
+  return poll(read, ({ isSettled }) => (isSettled ? undefined : 'The HSMs are comparing their states.'));
+}
 
 /** Finds out which HSMs must be replaced, and from which backup. Rejects with a Failure. */
 export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
   const { api, clusterId, lost, backupId, from } = request;
-  // Compare first, because an HSM notices altered files when it lists its keys.
-  const answer = await readReport(api, requireClusterId(clusterId), backupId);
-  const cluster = await describeCluster(api, clusterId);
+  const { answer, cluster, reverted } = await readSettled(request);
   if (!isActivated(cluster))
     throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
   const hsms = (cluster.Hsms ?? []).filter(({ HsmId = '' }) => !lost?.includes(HsmId));
@@ -107,13 +135,13 @@ export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
     isUnreachable(hsm)
       ? lost !== undefined
       : !isDeadHsm(hsm.StateCode) && !isEmpty(hsm) && hsm.State !== 'DELETE_IN_PROGRESS';
-  const hasHolder = hsms.some(isHolder);
+  const hasHolder = hsms.some((hsm) => isHolder(hsm) && !reverted.includes(hsm.HsmId ?? ''));
   if (answer instanceof ApiFailure && (!hasHolder || backupId !== undefined)) throw answer;
   const report = answer instanceof ApiFailure ? undefined : answer;
   // The restore of a machine is not refused, because the advice on a related cluster can lead to that very
   // restore. Its plan names the related cluster instead.
   if (backupId === undefined && lost === undefined) await requireNoRelatedKeys(api, clusterId, report);
-  const diagnosis = { ...request, cluster, report };
+  const diagnosis = { ...request, cluster, report, reverted };
   if (!hasHolder) return { ...diagnosis, replaced: hsms, needsBackup: true };
   const isResumed = (await readTaskProgress<Progress>(api, taskOf(clusterId)))?.isRestored === true;
   const isLacking = !isResumed && report !== undefined && report.HsmMissingKeyIds.length > 0;
@@ -133,8 +161,9 @@ export async function planRestore(diagnosis: Diagnosis): Promise<RestorePlan> {
   const { needsBackup, ...plan } = diagnosis;
   const { api, clusterId, cluster, secrets, report, replaced, from } = plan;
   const backup = needsBackup && report ? await openBackup(api, clusterId, report, secrets, from) : undefined;
-  // Working HSMs are not replaced from a folder whose backups lack the same keys.
-  const isNoBetter = report?.HsmMissingKeyIds.every((id) => backup?.missingKeys?.includes(id));
+  // Intact HSMs are not replaced from a folder whose backups lack the same keys.
+  const isNoBetter =
+    plan.reverted.length === 0 && report?.HsmMissingKeyIds.every((id) => backup?.missingKeys?.includes(id));
   if (from !== undefined && isNoBetter && replaced.some(({ State }) => State === 'ACTIVE'))
     return planRestore(keepingHsms(diagnosis));
   const certificate = cluster.Certificates?.ClusterCertificate ?? '';
@@ -157,7 +186,7 @@ export const needsConfirmation = (plan: RestorePlan): boolean =>
 /** Describes which HSMs are removed, where the cluster's keys will come from, and which keys are lost. */
 export function planText(plan: RestorePlan): string {
   const { clusterId, cluster, replaced, backup, report } = plan;
-  const removals = replaced.map(removalText);
+  const removals = replaced.map((hsm) => removalText(hsm, plan));
   if (backup === undefined) {
     const missing = report?.HsmMissingKeyIds ?? [];
     const doubt =
@@ -177,12 +206,19 @@ export function planText(plan: RestorePlan): string {
     ...removals,
     `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}${pending}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
+    ...(plan.reverted.length > 0 ? revertedText(plan) : []),
     ...(unread === undefined ? [] : [`${unreadText(unread)} If that is temporary, wait instead.`]),
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
     ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
     ...(backup.missingKeys?.length === 0 ? [] : relatedText(plan)),
   ].join('\n');
 }
+
+/** Offers to keep reverted HSMs, and warns if the backup is older still. */
+const revertedText = ({ report, from }: RestorePlan): readonly string[] => [
+  ...(report?.IsOlderThanHsms && from === undefined ? ['That backup is OLDER than the reverted HSMs.'] : []),
+  'To keep the HSMs as they are, and give up their lost changes, run `key-store restore` with --accept-reverted instead.',
+];
 
 /** Names the related cluster that has or may have a missing key, if there is one. */
 function relatedText({ api, clusterId, report }: RestorePlan): readonly string[] {
@@ -193,9 +229,11 @@ function relatedText({ api, clusterId, report }: RestorePlan): readonly string[]
   ];
 }
 
-function removalText(hsm: cloudhsm.Hsm): string {
-  const { HsmId, State, StateCode } = hsm;
+function removalText(hsm: cloudhsm.Hsm, { reverted }: RestorePlan): string {
+  const { HsmId = '', State, StateCode } = hsm;
   if (isEmpty(hsm)) return `${HsmId} has no keys, and will be deleted.`;
+  if (reverted.includes(HsmId) && !isUnreachable(hsm))
+    return `${HsmId} was reverted to an earlier state. It will be ${State === 'ACTIVE' ? 'backed up, and then ERASED' : 'ERASED without a backup'}.`;
   if (State === 'ACTIVE') return `${HsmId} lacks KMS keys. It will be backed up, and then ERASED.`;
   if (isUnreachable(hsm))
     return `${HsmId} is unreachable, and will be marked as LOST. If its machine is only switched off, start it instead.`;

@@ -10,14 +10,17 @@
  */
 
 import { dirname } from 'node:path';
+import type { Cluster } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
+import { sourceText } from '../../hsm-client/backup-report.ts';
 import { describeCluster, hsmText, trustedAddress } from '../../hsm-client/cluster.ts';
 import { readClusterProfile } from '../../hsm-client/cluster-profile.ts';
+import { forgetGeneration } from '../../hsm-client/generations.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -25,12 +28,12 @@ import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { readSecretsFile } from '../../terminal/secrets-file.ts';
-import { unlockHsms } from './activate-hsms.ts';
+import { requireNoneRefused } from './activate-hsms.ts';
 import { addMachineOptions, listHsmMachines } from './machine-options.ts';
-import { backupsText, giveUpText, lackText, requireNoRelatedKeys } from './missing-keys.ts';
+import { backupsText, giveUpText, lackText, requireNoRelatedKeys, withoutFileText } from './missing-keys.ts';
 import { isIssuedBy } from './open-backup.ts';
 import { USER_HELP } from './options.ts';
-import { type RestoreOptions, restoreCluster, saveProfile } from './restore-cluster.ts';
+import { type RestoreOptions, restoreCluster, unlockWithSecrets } from './restore-cluster.ts';
 import {
   type Diagnosis,
   diagnose,
@@ -42,9 +45,10 @@ import {
   type RestorePlan,
   type RestoreRequest,
   readReport,
+  readSettled,
 } from './restore-plan.ts';
 import { findClusterSecrets, SECRETS_HELP } from './secrets.ts';
-import { clusterNamed, findStoreOf } from './store.ts';
+import { clusterNamed } from './store.ts';
 
 const addOptions = optionGroup((command) =>
   addTaskOptions(
@@ -75,6 +79,12 @@ const defineRestore = (keyStore: Command) =>
       ),
   )
     .option('--backup <id>', 'the backup to restore, if no backup has every KMS key')
+    .addOption(
+      new Option(
+        '--accept-reverted',
+        'keep reverted HSMs as they are, and give up their lost changes',
+      ).conflicts('backup'),
+    )
     .option('--yes', 'do not ask for confirmation before erasing HSMs or losing keys');
 
 type UnlockOptions = OptionsOf<typeof defineUnlock>;
@@ -88,6 +98,7 @@ export function registerRestore(keyStore: Command): void {
 async function unlock(name: string, options: UnlockOptions): Promise<void> {
   const api = await ApiClient.open(options);
   const { request, hsmsOn } = await unlockCluster(api, await clusterNamed(api, name), name, options);
+  requireNoneRefused(request, request.refused);
   const cluster = await describeCluster(api, request.clusterId);
   const { Hsms = [] } = cluster;
   if (Hsms.every((hsm) => isDeadHsm(hsm.StateCode) || isUnreachable(hsm) || hsm.StateCode === 'JOINING'))
@@ -98,13 +109,47 @@ async function unlock(name: string, options: UnlockOptions): Promise<void> {
         `  ${restoreLine(api, name, options)}`,
       ].join('\n'),
     );
-  const plan = { ...request, cluster, replaced: [], report: undefined, backup: undefined };
-  await carryOut(plan, { ...options, hsmsOn });
+  await carryOut(withoutReplacing(request, cluster), { ...options, hsmsOn });
+}
+
+const withoutReplacing = (request: RestoreRequest, cluster: Cluster): RestorePlan => ({
+  ...request,
+  cluster,
+  reverted: [],
+  replaced: [],
+  report: undefined,
+  backup: undefined,
+});
+
+/** Makes this client and the server accept the present state of reverted HSMs, and unlocks them. */
+async function acceptReverted(
+  api: ApiClient,
+  clusterId: string,
+  name: string,
+  options: Options,
+): Promise<void> {
+  const { request, hsmsOn } = await unlockCluster(api, clusterId, name, options);
+  const { reverted } = await readSettled(request);
+  if (reverted.length === 0) throw new Failure(`No HSM of ${clusterId} is known to be reverted.`);
+  const effects = [
+    `These HSMs were reverted to an earlier state, and will keep it: ${reverted.join(', ')}.`,
+    'Users and keys that were created after that state are LOST once their backups are replaced or expire. KMS keys stay in the backups until you delete them.',
+    'Users, passwords and keys that were removed after that state are valid again.',
+  ];
+  const instead = `Nothing was changed. To continue, add --yes:\n  ${restoreLine(api, name, options, '--accept-reverted', '--yes')}`;
+  await confirm(effects, 'Accept that state?', options.yes, instead);
+  for (const hsmId of reverted) await forgetGeneration(hsmId);
+  // The server can find that an HSM was reverted only once it is unlocked.
+  requireNoneRefused(request, await unlockWithSecrets(request, options.data, hsmsOn));
+  const { cluster } = await readSettled({ ...request, refused: [] });
+  await api.call(model, 'AcceptRevertedHsms', { ClusterId: clusterId });
+  await carryOut(withoutReplacing(request, cluster), { ...options, hsmsOn });
 }
 
 async function restore(name: string, options: Options): Promise<void> {
   const api = await ApiClient.open(options);
   const clusterId = await clusterNamed(api, name);
+  if (options.acceptReverted) return acceptReverted(api, clusterId, name, options);
   // Check this before reading the secrets, because a cluster that was created from a backup has no file of
   // them.
   const report = options.backup === undefined ? await readReport(api, clusterId) : undefined;
@@ -112,7 +157,10 @@ async function restore(name: string, options: Options): Promise<void> {
   const { request, hsmsOn } = await unlockCluster(api, clusterId, name, options);
   const diagnosis = await diagnose({ ...request, backupId: options.backup });
   if (diagnosis.needsBackup) {
-    if (options.backup === undefined) requireNoChoice(diagnosis, name, options);
+    if (options.backup === undefined) {
+      requireLostChanges(diagnosis, name, options);
+      requireNoChoice(diagnosis, name, options);
+    }
     await requireBackupOnServer(diagnosis, options);
   }
   const plan = await planRestore(diagnosis);
@@ -138,14 +186,10 @@ async function unlockCluster(api: ApiClient, clusterId: string, name: string, op
   const secrets = await findClusterSecrets(clusterId, name, options);
   const request: RestoreRequest = { api, clusterId, secrets };
   const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
-  if (cluster.Hsms?.length) {
-    if (!isIssuedBy(cluster.Certificates?.ClusterCertificate ?? '', secrets.trustAnchor))
-      throw new Failure(`The certificate in the secrets is not the CA that ${clusterId} has now.`);
-    const store = await findStoreOf(api, clusterId);
-    await saveProfile({ ...request, backup: undefined }, store?.CustomKeyStoreName, hsmsOn);
-    await unlockHsms({ api, clusterId, data: options.data, hsmsOn, code: secrets.unlockCode });
-  }
-  return { request, hsmsOn };
+  if (!cluster.Hsms?.length) return { request: { ...request, refused: [] }, hsmsOn };
+  if (!isIssuedBy(cluster.Certificates?.ClusterCertificate ?? '', secrets.trustAnchor))
+    throw new Failure(`The certificate in the secrets is not the CA that ${clusterId} has now.`);
+  return { request: { ...request, refused: await unlockWithSecrets(request, options.data, hsmsOn) }, hsmsOn };
 }
 
 async function carryOut(plan: RestorePlan, options: RestoreOptions): Promise<void> {
@@ -164,28 +208,57 @@ function restoreLine(api: ApiClient, name: string, options: Options, ...more: re
   return commandLine(api.target, 'key-store', 'restore', name, ...flags, ...more);
 }
 
+const acceptText = (api: ApiClient, name: string, options: Options): string =>
+  `To keep the HSMs as they are, and give up their lost changes:\n  ${restoreLine(api, name, options, '--accept-reverted')}`;
+
+/** Throws a Failure if reverted HSMs would be replaced from a backup that has none of their lost changes. */
+function requireLostChanges(
+  { api, clusterId, report, reverted }: Diagnosis,
+  name: string,
+  options: Options,
+): void {
+  if (reverted.length === 0 || report === undefined) return;
+  const { Image: proposed, IsOlderThanHsms, HsmMissingKeyIds: missing, Alternatives = [] } = report;
+  if (proposed !== undefined && (!IsOlderThanHsms || (missing.length > 0 && Alternatives.length > 0))) return;
+  throw new Failure(
+    [
+      `The HSMs of ${clusterId} were reverted to an earlier state, and no intact backup of a later state is known.`,
+      ...(missing.length > 0 ? [lackText(clusterId, missing), ...withoutFileText(report)] : []),
+      acceptText(api, name, options),
+      ...(proposed === undefined
+        ? []
+        : [
+            `To go back further, to ${sourceText(proposed)}:`,
+            `  ${restoreLine(api, name, options, '--backup', proposed.BackupId)}`,
+          ]),
+    ].join('\n'),
+  );
+}
+
 /**
  * Throws a Failure that lists the backups, if the owner must choose one. That is so if each backup would
  * leave behind a key that another backup, or the present HSMs, may have.
  */
 function requireNoChoice(
-  { api, clusterId, report, replaced }: Diagnosis,
+  { api, clusterId, report, replaced, reverted }: Diagnosis,
   name: string,
   options: Options,
 ): void {
   const { Image: proposed, Alternatives = [], HsmMissingKeyIds: missing = [] } = report ?? {};
   if (proposed === undefined || proposed.MissingKeys === 0) return;
   const others = Alternatives.filter(({ BackupId }) => BackupId !== proposed.BackupId);
-  const hasWorkingHsm = replaced.some(({ State }) => State === 'ACTIVE');
+  const hasWorkingHsm = reverted.length > 0 || replaced.some(({ State }) => State === 'ACTIVE');
   if (others.length === 0 && !hasWorkingHsm) return;
+  const isLacking = hasWorkingHsm && missing.length > 0;
   throw new Failure(
     [
-      ...(hasWorkingHsm ? [lackText(clusterId, missing)] : []),
+      ...(isLacking ? [lackText(clusterId, missing)] : []),
       `No backup of ${clusterId} is known to have every KMS key, and backups cannot be merged:`,
       backupsText([proposed, ...others]),
       'Choose one. This command names the keys that would be lost, and asks before it changes anything:',
       `  ${restoreLine(api, name, options, '--backup', proposed.BackupId)}`,
-      ...(hasWorkingHsm ? [giveUpText(api, missing)] : []),
+      ...(reverted.length > 0 ? [acceptText(api, name, options)] : []),
+      ...(isLacking ? [giveUpText(api, missing)] : []),
     ].join('\n'),
   );
 }

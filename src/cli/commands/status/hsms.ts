@@ -24,8 +24,13 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       ? []
       : [`  keys in the hardware HSM ${cluster.Device}, and in no backup of Lockholm`]),
     ...(cluster.NotSent === undefined ? [] : [`  NOT BACKED UP off its machine. ${cluster.NotSent}`]),
-    ...[...lackingText(cluster), ...backupText(cluster)].map((line) => `  ${line}`),
+    ...[...revertedText(cluster), ...lackingText(cluster), ...backupText(cluster)].map((line) => `  ${line}`),
   ]);
+
+const revertedText = ({ ClusterId, Region, RevertedHsms }: ShownCluster): readonly string[] =>
+  RevertedHsms === undefined
+    ? []
+    : [`REVERTED to an earlier state: ${RevertedHsms.join(', ')}`, `  ${restoreCommand(ClusterId, Region)}`];
 
 function lackingText(cluster: ShownCluster): readonly string[] {
   const { ClusterId, Region, Hsms, KeysMissingFromHsms: keys, IsRecoverable } = cluster;
@@ -45,7 +50,7 @@ function backupText(cluster: ShownCluster): readonly string[] {
   const isComplete = !Changed && cluster.MissingKeys === 0;
   if (isComplete)
     return [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}${where}`];
-  const canBackUp = IsDifferent && Problem === undefined && !cluster.IsRecoverable;
+  const canBackUp = IsDifferent && Problem === undefined && !cluster.IsRecoverable && !cluster.RevertedHsms;
   return [
     ...(created === undefined
       ? ['IN NO BACKUP']

@@ -10,7 +10,9 @@ import type { NeededKeys, StoreKey } from '@lockholm/kms';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { CloudHsm } from '../../dependencies.ts';
 import { invalidRequest } from '../../errors.ts';
+import { hasSameChanges, reportedChanges, wentBack } from '../../images/change-counts.ts';
 import type { StoredImage } from '../../images/image.ts';
+import { findReverted } from '../../images/reverts.ts';
 import { findMissing, mayHaveAny } from '../../key-lists/compare.ts';
 import { includesAll } from '../../key-lists/last-copy.ts';
 import {
@@ -74,6 +76,7 @@ export const getHsmImage = operation('GetHsmImage', {
       ...comparePending(needed, list, backup?.list),
       ...(backup && { Image: await describeBackup(cluster, backup, parts) }),
       ...(backup && findUnreadBackup(backup)),
+      ...(await compareChanges(cluster, backup, parts)),
       ...(backup?.missing?.length !== 0 && (await findAlternatives(cluster, all, { needed, wanted }, parts))),
       ...(isRelated && {
         Related: {
@@ -97,6 +100,22 @@ const unreadRepository = () =>
 /** Names a better backup that cannot be read, unless the chosen one is known to have all its keys. */
 const findUnreadBackup = ({ list, passedOver }: LocatedBackup): Pick<model.BackupReport, 'UnreadBackupId'> =>
   passedOver === undefined || includesAll(list, passedOver.list) ? {} : { UnreadBackupId: passedOver.id };
+
+/** Names the reverted HSMs, and compares the backup with the state to which they were reverted. */
+async function compareChanges(
+  cluster: ClusterRecord,
+  backup: HsmBackup | undefined,
+  parts: CloudHsm,
+): Promise<Pick<model.BackupReport, 'RevertedHsmIds' | 'IsOlderThanHsms'>> {
+  const reverted = await findReverted(cluster, parts);
+  const counts = { ...reportedChanges(cluster.hsms, parts.host), ...Object.fromEntries(reverted) };
+  const content = backup?.content;
+  const isOlder = content && !wentBack(content, counts) && !hasSameChanges(content, counts);
+  return {
+    ...(reverted.size > 0 && { RevertedHsmIds: [...reverted.keys()] }),
+    ...(isOlder && { IsOlderThanHsms: true }),
+  };
+}
 
 /** Compares the keys that are scheduled for deletion with the lists of the HSMs and of the backup. */
 function comparePending(
@@ -159,8 +178,7 @@ async function describeBackup(
   if (place.kind === 'image') return { ...summary, ...(await readImage(cluster, place.image, 0, parts)) };
   if (place.kind === 'unreachable') return { ...summary, Part: Buffer.alloc(0) };
   // A host is not trusted to send only the header.
-  const Part = place.header.length === 0 ? place.header : headerOf(Buffer.from(place.header));
-  return { ...summary, Part, AvailabilityZone: place.zone };
+  return { ...summary, Part: headerOf(Buffer.from(place.header)), AvailabilityZone: place.zone };
 }
 
 async function readFurtherPage(cluster: ClusterRecord, offset: number, parts: CloudHsm) {

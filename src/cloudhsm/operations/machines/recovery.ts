@@ -10,8 +10,10 @@ import { operationsOf, type Resolver } from '@lockholm/platform/service/operatio
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm } from '../../dependencies.ts';
 import { invalidRequest, resourceNotFound } from '../../errors.ts';
+import { findReverted } from '../../images/reverts.ts';
 import { listBackups } from '../../lifecycle/hsm-backups.ts';
 import { markHsmsLost } from '../../lifecycle/mark-lost.ts';
+import { createBackupWithJob } from '../../lifecycle/new-backup.ts';
 import { isSentByServer, requireRecipient } from '../../lifecycle/provide-backup.ts';
 import { machineProblem, placeHsm } from '../../machines/placement.ts';
 import {
@@ -95,6 +97,34 @@ function eraseWithoutBackup(
     lastBackup === undefined ? {} : timers.takeBackup({ account, region, backupId: lastBackup }, now),
   );
 }
+
+/**
+ * Accepts the present state of reverted HSMs, and backs it up. The backups that have the lost changes are
+ * then replaced, or expire, so the caller must be allowed to delete backups.
+ */
+export const acceptRevertedHsms = operation('AcceptRevertedHsms', {
+  on: onCluster('cloudhsm:DeleteBackup'),
+  accepts: 'all',
+  readOnly: false,
+  audit: ['ClusterId'],
+  async run(_input, call, stored, { cloudHsm: parts }) {
+    const { value: cluster } = stored;
+    const hsmIds = [...(await findReverted(cluster, parts)).keys()];
+    call.record.responseElements = { hsmIds };
+    if (hsmIds.length === 0) return;
+    const hsms = cluster.hsms.map(({ revertedTo: _, ...hsm }) => hsm);
+    // A backup can seem to be from the future, if the clock was set back.
+    const [newest] = await listBackups(cluster, parts);
+    const revertAccepted = Math.max(call.time, newest?.created ?? 0, (cluster.revertAccepted ?? 0) + 1);
+    await call.commit(
+      joinChanges(
+        putCluster(stored, { hsms, revertAccepted }),
+        createBackupWithJob(cluster, call.time + 1, parts),
+      ),
+    );
+    parts.reconcile(stored.id);
+  },
+});
 
 /** Returns why a new key would not be backed up, or nothing if it would be. */
 export const describeKeyBackup = operation('DescribeKeyBackup', {

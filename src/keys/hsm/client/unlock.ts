@@ -21,7 +21,7 @@ import type { HsmPeer } from './trust.ts';
 export interface UnlockOptions {
   /**
    * The generation (write counter) of the store that this client last saw at the HSM. An older store is
-   * refused.
+   * refused, with the detail `reverted`.
    */
   readonly seen?: number;
 }
@@ -90,8 +90,11 @@ function openLocked(
   if (block.hsmId !== peer.hsmId || block.clusterId !== peer.clusterId)
     throw untrusted(`it sent the store of ${block.hsmId} in ${block.clusterId}`);
   if (block.generation < seen)
-    throw untrusted(
-      `its store is older (${block.generation}) than the one it had at your last login (${seen})`,
+    throw new HsmError(
+      'untrusted',
+      `its files are older than at your last login (generation ${block.generation} instead of ${seen})`,
+      undefined,
+      { kind: 'reverted' },
     );
   const key = openAny(block.wraps, unlockKey);
   if (!isAuthentic(block, key))

@@ -41,9 +41,16 @@ type RefusalDetail =
  * - `not-pinned`: the HSM's certificate is not under the pinned cluster key.
  * - `expired-and-not-pinned`: a certificate has expired, and the client has no pinned key for the cluster.
  * - `loopback-refused`: nothing listens at the HSM's address, which is a loopback address.
+ * - `reverted`: the store of a locked HSM is older than the one that the client has seen.
  */
 export interface ClientErrorDetail {
-  readonly kind: 'locked' | 'expired' | 'not-pinned' | 'expired-and-not-pinned' | 'loopback-refused';
+  readonly kind:
+    | 'locked'
+    | 'expired'
+    | 'not-pinned'
+    | 'expired-and-not-pinned'
+    | 'loopback-refused'
+    | 'reverted';
 }
 
 export type HsmErrorDetail = RefusalDetail | ClientErrorDetail;

@@ -184,7 +184,7 @@ export async function copyKeys(
   const [unlockKey, plantedKey] = [unlockKeyOf(randomBytes(16)), newKey()];
   const { clusterCertificate } = await reach(host, TENANTS_HSM, 'active');
   const backup = { backupId: 'backup-ofthetenant', clusterCertificate };
-  await host.call('backup', { hsmId: TENANTS_HSM, backupId: backup.backupId });
+  await host.call('backupWithKeys', { hsmId: TENANTS_HSM, backupId: backup.backupId, keepsFolder: false });
   await run(host, COPY, 'restore');
   await reach(host, COPY, 'restoring');
   await run(host, LURED, 'join');

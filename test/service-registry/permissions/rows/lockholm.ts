@@ -95,6 +95,15 @@ export const lockholmRows: readonly Row[] = [
       send: ({ call }) => call('lockholm:RestoreHsm', { ClusterId, BackupId, AvailabilityZone: ZONES[0] }),
     };
   }),
+  row('lockholm:AcceptRevertedHsms', 'like the deletion of a backup', async (site) => {
+    const { ClusterId, clusterArn } = await clusterWithBackup(site);
+    return {
+      needs: ['lockholm:AcceptRevertedHsms', 'cloudhsm:DeleteBackup'].map((action) =>
+        allow(action, clusterArn),
+      ),
+      send: ({ call }) => call('lockholm:AcceptRevertedHsms', { ClusterId }),
+    };
+  }),
   row('lockholm:MarkHsmLost', 'like the deletion of an HSM', async (site) => {
     const user = new HsmUser(site.server);
     const { id: ClusterId, hsm: HsmId } = await user.withCsr().finally(() => user.close());

@@ -88,6 +88,11 @@ const backupReport = structure(
       'KeyIds, NewerKeyIds and HsmMissingKeyIds for the KMS keys that are scheduled for deletion, if there are any.',
     ),
     Image: hsmImage,
+    RevertedHsmIds: doc(listOf(hsmResourceId), 'The HSMs that were reverted to an earlier state, if any.'),
+    IsOlderThanHsms: doc(
+      flag,
+      'Set if the HSMs have changes that the backup lacks, and lack none that it has.',
+    ),
     UnreadBackupId: doc(
       hsmResourceId,
       'A better backup that cannot be read now, and has or may have further keys, also outside KMS.',
@@ -115,6 +120,8 @@ const backupReport = structure(
     'CompleteHsmIds',
     'PendingDeletion',
     'Image',
+    'RevertedHsmIds',
+    'IsOlderThanHsms',
     'UnreadBackupId',
     'Alternatives',
     'BackupsWithoutFile',
@@ -227,6 +234,14 @@ export const hsmOperations = declareOperations({
       ['BackupId', 'Offset'],
     ),
     output: backupReport,
+  },
+
+  AcceptRevertedHsms: {
+    documentation:
+      "Accepts the present state of a cluster's reverted HSMs, which may then replace its backups. Also needs " +
+      'cloudhsm:DeleteBackup.',
+    input: structure({ ClusterId: hsmResourceId }),
+    output: null,
   },
 
   RestoreHsm: {

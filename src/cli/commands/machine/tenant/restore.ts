@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Cluster } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { splitList } from '@lockholm/base/text/comma-list';
@@ -19,6 +20,7 @@ import { showStep } from '../../../client/task.ts';
 import type { AddOptions } from '../../../enrollment/tenant-host.ts';
 import { ApprovalNeeded } from '../../../hsm-client/approval-needed.ts';
 import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
+import { readClusterProfile } from '../../../hsm-client/cluster-profile.ts';
 import { isSameMachine } from '../../../hsm-client/own-host.ts';
 import { createPrivateFolder } from '../../../installation/user-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
@@ -26,8 +28,8 @@ import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { quoteForShell } from '../../../terminal/output.ts';
 import { readSecretsFile } from '../../../terminal/secrets-file.ts';
 import { clientFor, machineText, markLostConfirmed } from '../../hsm/mark-lost.ts';
-import { isBackupId } from '../../key-store/open-backup.ts';
-import { restoreCluster } from '../../key-store/restore-cluster.ts';
+import { isBackupId, isIssuedBy } from '../../key-store/open-backup.ts';
+import { restoreCluster, unlockWithSecrets } from '../../key-store/restore-cluster.ts';
 import {
   diagnose,
   isActivated,
@@ -35,6 +37,7 @@ import {
   planRestore,
   planText,
   type RestorePlan,
+  type RestoreRequest,
   readReport,
 } from '../../key-store/restore-plan.ts';
 import { hasSecretsOf, readClusterSecrets } from '../../key-store/secrets.ts';
@@ -47,7 +50,7 @@ const SILENCE_MS = 30_000;
 const POLL_MS = 500;
 
 /**
- * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
+ * Opens the backups and asks for confirmation, before anything is replaced here or on the server. Returns the
  * steps that follow once the host runs: `markLost` marks the old hosts as lost before this host is
  * registered, and `restore` restores the HSMs afterwards.
  */
@@ -179,13 +182,32 @@ async function planClusters(
       continue;
     }
     const secrets = await readClusterSecrets(options.restore, id, options.user);
-    plans.push(await planRestore(await diagnose({ api, clusterId: id, secrets, lost: gone, from })));
+    const request = { api, clusterId: id, secrets, lost: gone, from };
+    const refused = await unlockOwnHsms(request, described, own, options.data);
+    plans.push(await planRestore(await diagnose({ ...request, refused })));
   }
   if (plans.length === 0)
     throw new Failure(
       skipped[0] ?? 'No machine of these zones had a cluster: give --zones as in lockholm machine list.',
     );
   return { plans, skipped };
+}
+
+/**
+ * Unlocks the cluster if this host has locked HSMs of it, because they may prove damaged or reverted. Returns
+ * the ids of those that the client refuses as reverted.
+ */
+async function unlockOwnHsms(
+  request: RestoreRequest,
+  { Hsms = [], Certificates }: Cluster,
+  own: model.HsmMachine | undefined,
+  data: string,
+): Promise<readonly string[]> {
+  const { clusterId, secrets } = request;
+  const ownIds = own?.Clusters?.flatMap(({ HsmIds }) => HsmIds) ?? [];
+  const isLocked = Hsms.some(({ HsmId = '', StateCode }) => StateCode === 'LOCKED' && ownIds.includes(HsmId));
+  if (!isLocked || !isIssuedBy(Certificates?.ClusterCertificate ?? '', secrets.trustAnchor)) return [];
+  return unlockWithSecrets(request, data, (await readClusterProfile(clusterId))?.host);
 }
 
 /**
