@@ -6,6 +6,7 @@
 import * as model from '@lockholm/base/aws/shapes/ec2';
 import { ec2Query } from '@lockholm/platform/api/aws-query/ec2';
 import { defineService } from '@lockholm/platform/service/definition';
+import type { ApiOf } from '@lockholm/platform/service/operator/api';
 import type { Platform } from '@lockholm/platform/service/platform';
 import type { Ec2 } from './dependencies.ts';
 import { unsupported } from './errors.ts';
@@ -25,6 +26,7 @@ import {
   volumeTable,
 } from './model/rows.ts';
 import * as operations from './operations/index.ts';
+import { findUnencryptedVolumes } from './operator/find-unencrypted.ts';
 import { connectionKeyRenewer } from './operator/seal-rotation.ts';
 import { ec2Problems } from './problems.ts';
 import { snapshotResource, volumeResource } from './resources.ts';
@@ -36,6 +38,12 @@ async function start(platform: Platform): Promise<Ec2> {
   platform.whileLeading((term) => attachments.lead(term));
   startExchange(platform);
   return { ...platform, attachments };
+}
+
+const operatorOperations = (ec2: Ec2) => [findUnencryptedVolumes(ec2)];
+
+declare module '@lockholm/platform/service/operator/api' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
 }
 
 export const ec2Service = defineService({
@@ -80,7 +88,7 @@ export const ec2Service = defineService({
   init: 'none',
   problems: ec2Problems,
   jobs: volumeJobs,
-  operatorOperations: () => [],
+  operatorOperations,
 });
 
 // Other packages may use these exports.

@@ -15,6 +15,7 @@ import { checksOf, machineChecks } from './checks/machine.ts';
 import { isBackupMachine, offSiteChecks } from './checks/off-site.ts';
 import { operationChecks } from './checks/operation.ts';
 import { checkSwap } from './checks/swap.ts';
+import { checkVolumes } from './checks/volumes.ts';
 import { checksWithKeyHost } from './checks/with-key-host.ts';
 import { type DoctorContext, type DoctorParts, examine } from './examine.ts';
 
@@ -28,6 +29,7 @@ const serverChecks = {
   'allow-lists': checkAllowLists,
   listen: checkListeners,
   swap: checkSwap,
+  volumes: checkVolumes,
 };
 
 /** The names of the checks of all kinds of machine. */

@@ -109,6 +109,7 @@ export const declarations = {
   EraseStorage: { reveals: 'server', writes: 'server' },
   ExplainCustody: { reveals: 'inventory', writes: 'nothing' },
   FindAliases: { reveals: 'inventory', writes: 'nothing' },
+  FindUnencryptedVolumes: { reveals: 'inventory', writes: 'nothing' },
   GetJoinCode: { reveals: 'inventory', writes: 'nothing' },
   FindPeople: { reveals: 'log', writes: 'nothing' },
   GetStatus: { reveals: 'server', writes: 'nothing' },
