@@ -23,8 +23,8 @@ export interface Iam {
   readonly directory: Directory;
   readonly engine: Engine;
   readonly clock: Clock;
-  /** The single sign-on settings, which can change while the server runs. */
-  readonly live: { readonly current: SignInSettings };
+  /** The settings in force. Those for single sign-on can change while the server runs. */
+  readonly live: { readonly current: SignInSettings & { readonly dev: boolean } };
   /** Returns the last use, if any. `id` is an access key id or the unique id of a role. */
   lastUse(id: string, created: number): Promise<KeyUse | undefined>;
 }

@@ -13,6 +13,7 @@ import {
 } from '@lockholm/platform/auth/access-keys';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { accessKeysOf } from '@lockholm/platform/auth/damaged-owners';
+import { deletionRecords } from '@lockholm/platform/auth/deleted-access-keys';
 import { accessKeyDeletion } from '@lockholm/platform/auth/directory/access-key-deletion';
 import { entityArn, type StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import {
@@ -145,7 +146,8 @@ export const deleteAccessKey = operation('DeleteAccessKey', {
   async run({ AccessKeyId }, call, user, iam) {
     protectRootKeys(user, call);
     const key = await requireKey(AccessKeyId, user, call, iam);
-    await call.commit(await accessKeyDeletion([key], iam.directory));
+    const records = iam.live.current.dev ? await deletionRecords(iam.rows, [key.id]) : {};
+    await call.commit(joinChanges(await accessKeyDeletion([key], iam.directory), records));
   },
 });
 

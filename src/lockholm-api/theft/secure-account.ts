@@ -121,7 +121,7 @@ export const secureAccount = operation('SecureAccount', {
         KeysToRotate,
       };
     }
-    const { deleted, change } = await planDeletion(rows, theft, stored.value);
+    const { deleted, change } = await planDeletion(rows, theft, stored.value, live.current.dev);
     const permissions = [
       ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account))),
       ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),

@@ -10,6 +10,7 @@ import type { DeletedCredential } from '@lockholm/base/aws/shapes/lockholm';
 import type { JsonObject } from '@lockholm/base/text/json';
 import type { AccessKey } from '@lockholm/platform/auth/access-keys';
 import type { Account } from '@lockholm/platform/auth/accounts';
+import { deletionRecords } from '@lockholm/platform/auth/deleted-access-keys';
 import { accessKeyDeletion } from '@lockholm/platform/auth/directory/access-key-deletion';
 import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { userTable } from '@lockholm/platform/auth/directory/entity';
@@ -38,6 +39,7 @@ export async function planDeletion(
   rows: Rows,
   theft: Theft,
   account: Account,
+  isDev: boolean,
 ): Promise<{ readonly deleted: readonly DeletedCredential[]; readonly change: RowsChange }> {
   const keys = await findStolenAccessKeys(rows, theft, [account]);
   const ofProxies = await findStolenProxyCredentials(rows, theft, account.id);
@@ -48,6 +50,12 @@ export async function planDeletion(
     ],
     change: joinChanges(
       await accessKeyDeletion(keys, new Directory(rows)),
+      isDev
+        ? await deletionRecords(
+            rows,
+            keys.map(({ id }) => id),
+          )
+        : {},
       await revocationOf(rows, ofProxies),
     ),
   };

@@ -6,6 +6,8 @@
 import type { Suspension } from '@lockholm/backup/api-process';
 import { structure } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
+import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
+import { deletionRecords } from '@lockholm/platform/auth/deleted-access-keys';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
 import type { Table } from '@lockholm/platform/database/table';
@@ -61,7 +63,11 @@ async function clearTable(table: Table<object>, rows: Rows): Promise<readonly St
     after = await retryConflicts(async () => {
       const page = await rows.scan(table, '', { limit: PAGE, ...(after !== undefined && { after }) });
       const rowsToDelete = page.filter((row) => onReset === 'clear' || !onReset.keeps(row));
-      if (rowsToDelete.length > 0) await rows.commit(joinChanges(rowsToDelete.map(table.delete)));
+      const accessKeyIds = table.name === accessKeyTable.name ? rowsToDelete.map(({ id }) => id) : [];
+      if (rowsToDelete.length > 0)
+        await rows.commit(
+          joinChanges(rowsToDelete.map(table.delete), await deletionRecords(rows, accessKeyIds)),
+        );
       deleted.push(...rowsToDelete);
       return page[PAGE - 1]?.id;
     });

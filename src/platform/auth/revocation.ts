@@ -17,6 +17,7 @@ import { joinChanges } from '../database/table.ts';
 import { accessKeyTable } from './access-keys.ts';
 import { type Account, accountTable } from './accounts.ts';
 import { consoleKeyTable } from './console-sessions.ts';
+import { wasDeleted } from './deleted-access-keys.ts';
 import { userOrRoleTable } from './directory/entity.ts';
 import { findPersonRow, isEndedByRemoval, personTable } from './people.ts';
 import type { SessionKeys } from './session.ts';
@@ -62,7 +63,7 @@ async function checkAccessKey({ rows, isDev }: RevocationParts, caller: Caller):
   const { type, accessKeyId, principalId } = caller;
   if (accessKeyId === undefined || (type !== 'Root' && type !== 'IAMUser')) return {};
   const key = await rows.get(accessKeyTable, accessKeyId);
-  if (key === undefined && isDev && type === 'Root') return {};
+  if (key === undefined && isDev && type === 'Root' && !(await wasDeleted(rows, accessKeyId))) return {};
   // Also compare the owner, because an init file can create a key with the id of a deleted key.
   if (key?.value.status !== 'Active' || (key.value.user ?? key.value.account) !== principalId)
     throw unrecognized();

@@ -49,7 +49,7 @@ function iamOperation(rows: Rows, name: string) {
     directory: new Directory(rows),
     engine: localEngine(),
     clock: Date,
-    live: { current: NO_SIGN_IN },
+    live: { current: { ...NO_SIGN_IN, dev: false } },
     lastUse: async () => undefined,
   };
   const all = bindOperations(buildService(iamService, parts)).map(({ operation }) => operation);

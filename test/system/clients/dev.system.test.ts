@@ -8,6 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
+import { s3Caller } from '../../s3/s3-raw.ts';
+import { type AnyCall, anyCaller, credentialsIn, element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -21,13 +23,19 @@ await requirePrograms('python-clients');
 
 const KEY = '11111111-2222-3333-4444-555555555555';
 const INITIAL_KEY = '00000000-2222-3333-4444-555555555555';
+const CHOSEN_ACCESS_KEY = 'chosen_in_the_init_file';
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-dev-'));
 const init = join(folder, 'init.yaml');
-writeFileSync(init, `keys: [{id: ${INITIAL_KEY}, aliases: [alias/initial]}]\n`);
+writeFileSync(
+  init,
+  `keys: [{id: ${INITIAL_KEY}, aliases: [alias/initial]}]
+users: [{name: app, access-keys: [${CHOSEN_ACCESS_KEY}]}]\n`,
+);
+const start = () => startServer({ data: join(folder, 'data'), args: ['--dev', '--init', init] });
 
 let server: TestServer;
 before(async () => {
-  server = await startServer({ args: ['--dev', '--init', init] });
+  server = await start();
 });
 after(async () => {
   await server.stop();
@@ -105,6 +113,42 @@ test('a reset leaves only the resources of the init file', async () => {
   assert.equal((await send('GET', '/fresh/a', hashed))[0], 200);
   const { KeyMetadata } = await chosen(KEY);
   assert.equal(KeyMetadata?.KeyId, KEY);
+});
+
+test('an access key that the server issued is refused after its deletion, a reset and a restart', async () => {
+  const call: AnyCall = (...args) => anyCaller(server)(...args);
+  const issue = async (input: object = {}) =>
+    credentialsIn(succeeded(await call('iam:CreateAccessKey', input))).accessKeyId;
+  const callerOf = async (accessKeyId: string) => {
+    const credentials = { accessKeyId, secretAccessKey: 'any' };
+    const { text } = await call('sts:GetCallerIdentity', {}, { credentials });
+    return element(text, 'Arn') || element(text, 'Code');
+  };
+  const UserName = 'leaver';
+  succeeded(await call('iam:CreateUser', { UserName }));
+  const [deleted, cleared, ofRoot] = [await issue({ UserName }), await issue({ UserName }), await issue()];
+  assert.match(await callerOf(deleted), /:user\/leaver$/);
+  for (const input of [
+    { UserName, AccessKeyId: deleted },
+    { UserName: 'app', AccessKeyId: CHOSEN_ACCESS_KEY },
+    { AccessKeyId: ofRoot },
+  ]) {
+    succeeded(await call('iam:DeleteAccessKey', input));
+    assert.equal(await callerOf(input.AccessKeyId), 'InvalidClientTokenId');
+  }
+  const credentials = { accessKeyId: deleted, secretAccessKey: 'any' };
+  assert.equal((await s3Caller(server)('GET', '/', { credentials })).code, 'InvalidAccessKeyId');
+
+  // The second reset deletes the init file's access key again.
+  for (const _ of [1, 2])
+    assert.equal((await fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST' })).status, 200);
+  await server.stop();
+  server = await start();
+  for (const id of [deleted, cleared, ofRoot]) assert.equal(await callerOf(id), 'InvalidClientTokenId');
+  assert.match(await callerOf(CHOSEN_ACCESS_KEY), /:user\/app$/);
+  for (const id of ['test', 'AKIAIOSFODNN7EXAMPLE'])
+    assert.equal(await callerOf(id), 'arn:aws:iam::000000000000:root');
+  assert.equal(await callerOf('111122223333'), 'arn:aws:iam::111122223333:root');
 });
 
 test("a website open in a developer's browser cannot use the server", async () => {

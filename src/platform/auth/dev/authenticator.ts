@@ -17,6 +17,7 @@ import type {
   SignedForm,
   SignedV2,
 } from '../authenticator.ts';
+import { wasDeleted } from '../deleted-access-keys.ts';
 import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
 import { expired, unrecognized } from '../signature-errors.ts';
 import { findKeySigner, findSessionSigner } from '../signer.ts';
@@ -134,12 +135,13 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return signer.caller;
   }
 
+  /** Returns undefined for an id that this server has never issued. */
   async #ownerOf(accessKeyId: string): Promise<Caller | undefined> {
     const { rows } = this.#parts;
     if (!ACCESS_KEY_ID.test(accessKeyId)) return undefined;
     const key = await rows.get(accessKeyTable, accessKeyId);
-    if (key === undefined) return undefined;
-    const signer = await findKeySigner(key, rows);
+    if (key === undefined && !(await wasDeleted(rows, accessKeyId))) return undefined;
+    const signer = key && (await findKeySigner(key, rows));
     if (signer === undefined) throw unrecognized();
     return signer.caller;
   }
