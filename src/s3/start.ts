@@ -116,7 +116,7 @@ export async function startS3(platform: Platform) {
       },
       mayDestroy,
       areDeletionsHeld,
-      commit: (upload, { id, value: { account, region } }, change) => {
+      commit: (upload, { id, value: { account, region } }, change, since) => {
         const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
         return own.commit(change, {
           ...own.begin(),
@@ -124,7 +124,7 @@ export async function startS3(platform: Platform) {
           region,
           name: 'AbortMultipartUpload',
           resources: [objectArn(id, key)],
-          additionalEventData: { uploadId, abandonedSince: new Date(upload.value.created).toISOString() },
+          additionalEventData: { uploadId, abandonedSince: new Date(since).toISOString() },
         });
       },
     }),

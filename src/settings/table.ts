@@ -269,7 +269,8 @@ const declarations = {
   ...objectRows,
   abandonedUploadDays: setting({
     takes: '<days>',
-    description: 'the age at which incomplete S3 multipart uploads are deleted; 0 keeps them indefinitely',
+    description:
+      'how long after its last part an incomplete S3 multipart upload is deleted; 0 keeps it indefinitely',
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,

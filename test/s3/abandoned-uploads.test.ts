@@ -19,17 +19,21 @@ import { openDeletionGuard } from '../support/deletion-guard.ts';
 import { startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 
-test('uploads older than the configured age are removed with their part files', async () => {
+test('uploads that got no part for the configured time are removed with their part files', async (t) => {
   const { store, rows, folder, clock, stop } = await startKms();
+  t.after(() => stop());
   const files = await ObjectFiles.open(join(folder, 'objects'), assert.ifError);
   await overwriteRow(rows, 'bucket', 'bucket', {});
-  const begin = async (key: string): Promise<readonly string[]> => {
+  const begin = async (key: string, lastPartAfter = 0): Promise<readonly string[]> => {
     const upload = uploadRowId('bucket', key, newUploadId(clock.now()));
     const parts = [files.newName(), files.newName()];
     for (const name of parts) await writeFile(files.path(name), 'sealed');
     await overwriteRow(rows, 'upload', upload, { created: clock.now() });
     for (const [i, generation] of parts.entries())
-      await overwriteRow(rows, 'upload-part', partRowId(upload, i + 1), { generation });
+      await overwriteRow(rows, 'upload-part', partRowId(upload, i + 1), {
+        generation,
+        modified: clock.now() + (i === 0 ? lastPartAfter : 0),
+      });
     return parts;
   };
   const ended: string[] = [];
@@ -59,18 +63,22 @@ test('uploads older than the configured age are removed with their part files', 
   };
 
   const old = await begin('old');
+  const slow = await begin('slow', 6 * DAY_MS);
   clock.time += 5 * DAY_MS;
   const young = await begin('young');
   clock.time += 2 * DAY_MS - 1;
-  const all = new Set([...old, ...young]);
+  const all = new Set([...old, ...slow, ...young]);
   assert.deepEqual(await look(7, async () => true), all);
   clock.time += 1;
   assert.deepEqual(await look(0, async () => true), all);
   assert.deepEqual(await look(7, async () => false), all);
-  assert.deepEqual(await look(7, async () => true), new Set(young));
+  assert.deepEqual(await look(7, async () => true), new Set([...slow, ...young]));
   assert.equal(ended.length, 1);
   assert.match(ended[0] ?? '', /^bucket\/old/);
-  assert.equal((await rows.scan(uploadTable, '', { limit: 9 })).length, 1);
-  assert.equal((await rows.scan(partTable, '', { limit: 9 })).length, 2);
-  await stop();
+  assert.equal((await rows.scan(uploadTable, '', { limit: 9 })).length, 2);
+  assert.equal((await rows.scan(partTable, '', { limit: 9 })).length, 4);
+  clock.time += 6 * DAY_MS - 1;
+  assert.deepEqual(await look(7, async () => true), new Set(slow));
+  clock.time += 1;
+  assert.deepEqual(await look(7, async () => true), new Set());
 });

@@ -6,15 +6,15 @@
 import { type Clock, DAY_MS } from '@lockholm/base/clock';
 import { repeat } from '@lockholm/base/scheduling/repeat';
 import { isConflict } from '@lockholm/platform/database/conflict';
-import { ignoreDamage } from '@lockholm/platform/database/damage';
+import { ignoreDamage, isDamaged } from '@lockholm/platform/database/damage';
 import type { DeletionGuard } from '@lockholm/platform/database/deletion-guard';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
-import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
+import { scanAllPastDamage, scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import type { BackupView } from '@lockholm/platform/service/platform';
 import type { S3 } from '../../dependencies.ts';
 import { bucketTable, type StoredBucket } from '../rows.ts';
 import { dropUploadsOfDeletedBuckets } from './deleted-buckets.ts';
-import { type StoredUpload, uploadTable } from './upload-rows.ts';
+import { partTable, type StoredUpload, uploadTable } from './upload-rows.ts';
 import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
 
 /** The dependencies of the job that removes abandoned uploads. */
@@ -23,12 +23,17 @@ export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<Dro
   readonly clock: Clock;
   /** Whether an account's uploads are kept, because it is suspended or was recently resumed. */
   readonly areDeletionsHeld: BackupView['areDeletionsHeld'];
-  /** The age in days at which uploads are removed, or 0 to keep them. It is read again for each run. */
+  /** After how many days without a new part an upload is removed, or 0 for never. Each run reads it again. */
   readonly days: number;
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
-  /** Commits the removal of an upload together with its audit event. */
-  readonly commit: (upload: StoredUpload, bucket: StoredBucket, change: RowsChange) => Promise<void>;
+  /** Commits the removal of an upload together with its audit event. `since` is the time of its last activity. */
+  readonly commit: (
+    upload: StoredUpload,
+    bucket: StoredBucket,
+    change: RowsChange,
+    since: number,
+  ) => Promise<void>;
 }
 
 const EVERY_MS = 3_600_000;
@@ -46,19 +51,38 @@ export function startUploadExpiry(parts: AbandonedParts): () => void {
   return repeat(EVERY_MS, checkNow, { startsNow: true });
 }
 
-/** Removes uploads that are at least `days` days old. It does nothing while the clock may be wrong. */
+/**
+ * Returns when the upload got its last part, or else when it began. Returns undefined if that was after
+ * `deadline`, or if a damaged part makes it unknown.
+ */
+async function idleSince(
+  rows: AbandonedParts['rows'],
+  upload: StoredUpload,
+  deadline: number,
+): Promise<number | undefined> {
+  let since = upload.value.created;
+  if (since > deadline) return undefined;
+  for await (const part of scanAllPastDamage(rows, partTable, `${upload.id}/`)) {
+    if (isDamaged(part) || part.value.modified > deadline) return undefined;
+    since = Math.max(since, part.value.modified);
+  }
+  return since;
+}
+
+/** Removes uploads that have been idle for `days` days. It does nothing while the clock may be wrong. */
 async function removeAbandoned(parts: AbandonedParts): Promise<void> {
   const { rows, clock, days } = parts;
   const now = clock.now();
   if (days === 0 || !(await parts.mayDestroy(now))) return;
   for await (const upload of scanSkippingDamage(rows, uploadTable, '')) {
-    if (now - upload.value.created < days * DAY_MS) continue;
+    const since = await idleSince(rows, upload, now - days * DAY_MS);
+    if (since === undefined) continue;
     const bucket = await rows
       .get(bucketTable, upload.id.slice(0, upload.id.indexOf('/')))
       .catch(ignoreDamage);
     if (bucket === undefined || parts.areDeletionsHeld(bucket.value.account)) continue;
     try {
-      await parts.commit(upload, bucket, uploadTable.delete(upload));
+      await parts.commit(upload, bucket, uploadTable.delete(upload), since);
     } catch (error) {
       // The upload was just completed or aborted.
       if (isConflict(error)) continue;
