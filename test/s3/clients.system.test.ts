@@ -162,6 +162,30 @@ describe('presigned URLs', () => {
     assert.equal(upload.headers['x-amz-checksum-algorithm'], 'SHA256');
   });
 
+  test('with any other checksum store only that content', async () => {
+    const id = /<UploadId>(\w+)/.exec((await presigned('POST', '/bucket/bound?uploads')).text)?.[1];
+    const empty = 'x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-sdk-checksum-algorithm=CRC32';
+    const sha256 = (text: string) => encodeURIComponent(hash('sha256', text, 'base64'));
+    for (const query of [
+      'x-amz-checksum-crc32=NhCmhg%3D%3D&x-amz-sdk-checksum-algorithm=CRC32',
+      `X-Amz-Checksum-Sha256=${sha256('hello')}`,
+      `x-amz-checksum-sha256=${sha256('hello')}&${empty}`,
+      `x-amz-checksum-sha256=${sha256('hello')}&partNumber=1&uploadId=${id}`,
+    ]) {
+      for (const other of ['other', ''])
+        assert.equal((await presigned('PUT', `/bucket/bound?${query}`, other)).code, 'BadDigest', query);
+      assert.equal((await presigned('PUT', `/bucket/bound?${query}`, 'hello')).status, 200, query);
+    }
+    assert.equal(
+      (await presigned('PUT', `/bucket/bound?x-amz-checksum-sha256=${sha256('')}`, 'x')).status,
+      200,
+    );
+    assert.equal(
+      (await presigned('PUT', '/bucket/bound?x-amz-checksum-sha512=AAAA', 'x')).code,
+      'NotImplemented',
+    );
+  });
+
   test('carry parameters of the client, which S3 ignores', async () => {
     for (const name of ['x-tenant', 'X-Trace-Id']) {
       const path = `/bucket/own?${name}=7`;

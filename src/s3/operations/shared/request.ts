@@ -2,6 +2,7 @@
 
 import { HttpHead } from '@lockholm/base/net/http-head';
 import type { ServerNames } from '@lockholm/platform/api/bucket-host';
+import { algorithms, newDigest } from '@lockholm/platform/api/rest-xml/checksums';
 import type { Payload } from '@lockholm/platform/api/rest-xml/payload';
 import { invalidArgument } from '../../errors.ts';
 import { decodeKey } from '../../model/names.ts';
@@ -93,11 +94,17 @@ function joinRepeatedHeaders(head: HttpHead): HttpHead {
   return new HttpHead(head.method, `${head.path}?${head.query}`, lines, head.sourceIp, head.tlsVersion);
 }
 
+/** The checksums of an empty body, by the name of their parameter. */
+const EMPTY_BODY_CHECKSUMS: ReadonlyMap<string, string> = new Map(
+  algorithms.map((name) => [`x-amz-checksum-${name}`, newDigest(name).digest().toString('base64')]),
+);
+
 /**
- * These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded
- * later.
+ * Whether a parameter is ignored. By themselves, SDKs presign URLs with the checksum of an empty body and the
+ * name of its algorithm, whatever is uploaded later.
  */
-const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
+const isAddedBySdk = (name: string, value: string): boolean =>
+  name === 'x-amz-sdk-checksum-algorithm' || EMPTY_BODY_CHECKSUMS.get(name) === value;
 
 /**
  * Adds the `x-amz-...` parameters and the conditional parameters (such as `if-match`) as headers, because a
@@ -106,9 +113,9 @@ const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk
  * otherwise choose another condition.
  */
 function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHead {
-  const moved = [...query].filter(([name]) =>
+  const moved = [...query].filter(([name, value]) =>
     name.startsWith('x-amz-')
-      ? !EMPTY_BODY_CHECKSUM.test(name) && head.get(name) === undefined
+      ? !isAddedBySdk(name, value) && head.get(name) === undefined
       : QUERY_CONDITIONS.includes(name),
   );
   if (moved.length === 0) return head;
