@@ -7,6 +7,7 @@
 import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
 import { writeXml } from '@lockholm/platform/api/rest-xml/xml';
 import { type InitCalls, ignoreErrors } from '@lockholm/platform/service/init/calls';
@@ -143,7 +144,13 @@ async function applyPolicy(place: string, { policy }: InitBucket, calls: InitCal
   if (policy === undefined) return;
   const found = await ignoreErrors(['NoSuchBucketPolicy'], send(calls, 'GET', `${place}?policy`));
   if (found?.json === undefined || isDifferentPolicy(policy, found.json))
-    await send(calls, 'PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy)));
+    await send(calls, 'PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy))).catch(rethrowWithDetail);
+}
+
+/** S3 names the invalid part of a policy only in an element of its response, which no client receives here. */
+function rethrowWithDetail(error: unknown): never {
+  if (!(error instanceof RestXmlError) || error.facts.elements?.Detail === undefined) throw error;
+  throw new RestXmlError(error.status, error.code, `${error.message}: ${error.facts.elements.Detail}`);
 }
 
 /**

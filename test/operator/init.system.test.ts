@@ -178,6 +178,23 @@ test('without --dev no ids can be chosen, and nothing is served after an error',
   assert.match(stderr, /ids\.yaml:2: the id of a key can be chosen only with --dev\n$/);
 });
 
+test('a bucket policy with a misspelt action stops the start, and the error names the action', async () => {
+  const statement =
+    '{Effect: Deny, Principal: "*", Action: "s3:DeleteObjects", Resource: "arn:aws:s3:::kept/*"}';
+  const init = write('typo.yaml', `buckets: [{name: kept, policy: {Statement: ${statement}}}]`);
+  const listen = ['--listen', '127.0.0.1:0', '--console-listen', 'off'];
+  const { code, stderr } = await lockholm([
+    'serve',
+    '--data',
+    join(folder, 'typo'),
+    ...listen,
+    '--init',
+    init,
+  ]);
+  assert.equal(code, 1);
+  assert.match(stderr, /typo\.yaml:1: .*MalformedPolicy: Policy has invalid action: s3:DeleteObjects/);
+});
+
 test("a tenant's deletions neither bring back key material nor stop the next start", async () => {
   const data = join(folder, 'real');
   const init = write('real.yaml', `keys: [{aliases: [alias/own], material: ${MATERIAL.toString('base64')}}]`);

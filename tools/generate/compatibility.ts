@@ -117,6 +117,7 @@ such as \`ListMFADevices\`.
 
 **An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** This affects the AWS CLI before 2.13 or 1.29,
 and boto3 before 1.28, including the versions in Debian 12. Upgrade them, or set the endpoint with \`--endpoint-url\` or in the code.
+A profile that names a private CA in \`ca_bundle\`, as the trial server's does, stops such a client at the TLS handshake, before it sends a request.
 
 If a machine already has another version of a program, the tests may run that version instead.
 
@@ -360,6 +361,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 
 ### Differences from AWS
 
+- A bucket policy can name every S3 action of AWS, and Lockholm's own. Any other action, or a wildcard that matches none, is refused with \`MalformedPolicy\`. As on AWS, identity-based policies and key policies accept unknown actions.
 - RekeyObjects is Lockholm's own operation, which is used by [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
 - Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,
   Intelligent-Tiering, metrics, analytics and acceleration. No object changes its storage class, and no metric or export is written.
@@ -377,8 +379,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - With S3 Bucket Keys, the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
 - AWS accepts SSE-KMS only over TLS. Lockholm also accepts it over plain HTTP, which is its default on 127.0.0.1.
 - Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS stores metadata unencrypted.
-- A checksum in the query of a presigned URL is not compared with the body, because SDKs put the checksum of an empty body there. To bind a URL
-  to its content, sign the checksum as a header.
+- In the query of a presigned URL, the checksum of an empty body is ignored, because SDKs add it by themselves. Any other checksum must match the body.
 - Checksums \`SHA512\`, \`MD5\`, \`XXHASH64\`, \`XXHASH3\` and \`XXHASH128\` are refused.
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
 - With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.

@@ -28,10 +28,10 @@ const generators = (root: string) =>
   readdirSync(join(root, 'tools/generate')).filter((name) => name.endsWith('.ts') && name !== 'main.ts');
 
 export const generate = async (root = inRoot()) => {
-  // The other generators import the services, which import their shapes and the list of metadata actions.
+  // The other generators import the services, which import their shapes and the lists of actions.
   // The last one follows the imports of src/.
   const rank = (name: string) =>
-    ({ 'shapes.ts': 0, 'metadata-actions.ts': 1, 'architecture.ts': 3 })[name] ?? 2;
+    ({ 'shapes.ts': 0, 's3-actions.ts': 0, 'metadata-actions.ts': 1, 'architecture.ts': 3 })[name] ?? 2;
   for (const name of generators(root).sort((a, b) => rank(a) - rank(b))) {
     const { code, output } = await run(pinnedNode, [join(root, 'tools/generate', name)], { capture: true });
     if (code !== 0) throw new Failure(`tools/generate/${name} failed:\n${output}`);

@@ -92,8 +92,9 @@ function fieldsOf(body: string): { code?: string | undefined; message?: string |
   }
   if (!body.startsWith('<')) return {};
   const root = parseXml(body);
-  return {
-    code: root.querySelector('Code')?.textContent,
-    message: root.querySelector('Message')?.textContent,
-  };
+  const [code, message, detail] = ['Code', 'Message', 'Detail'].map(
+    (name) => root.querySelector(name)?.textContent,
+  );
+  // S3 names the invalid part of a bucket policy in Detail.
+  return { code, message: detail ? `${message}: ${detail}` : message };
 }

@@ -210,5 +210,8 @@ function jsonFailure({ status, body }: ApiReply): ApiFailure {
 
 function xmlFailure({ status, body }: ApiReply, root?: string): ApiFailure | undefined {
   const error = parseXmlError(body, root);
-  return error && new ApiFailure(status, error.code, error.message);
+  return (
+    error &&
+    new ApiFailure(status, error.code, error.detail ? `${error.message}: ${error.detail}` : error.message)
+  );
 }

@@ -15,7 +15,7 @@ export function s3Path(bucket: string, key?: string, query: S3Query = {}): strin
   return parameters.length > 0 ? `${path}?${parameters.join('&')}` : path;
 }
 
-/** Returns the code, message and Region of an error document, or undefined if the body is not one. */
+/** Returns the code, message, detail and Region of an error document, or undefined if the body is not one. */
 export function parseXmlError(body: Buffer, root = 'Error') {
   try {
     const document = parseXml(body, root);
@@ -23,6 +23,7 @@ export function parseXmlError(body: Buffer, root = 'Error') {
     return {
       code: error.one('Code')?.text,
       message: error.one('Message')?.text,
+      detail: error.one('Detail')?.text,
       region: error.one('Region')?.text,
     };
   } catch {

@@ -12,13 +12,18 @@ import {
 import { compileWildcards, matches } from '@lockholm/policy/pattern';
 import type { S3 } from '../../dependencies.ts';
 import { accessDenied, malformedPolicy } from '../../errors.ts';
+import { effects } from '../access-by-action.ts';
 import { bucketArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
+import { awsActions } from './aws-actions.ts';
 import { isBlocked, reachOf } from './public-access.ts';
 
 /** The maximum policy size (S3 user guide, "Policies and permissions in Amazon S3"). */
 const MAX_POLICY_BYTES = 20 * 1024;
-const ACTION = /^(?:\*|s3:.+)$/i;
+/** AWS's actions and Lockholm's own, in lower case. */
+const ACTIONS: ReadonlySet<string> = new Set(
+  [...awsActions, ...Object.keys(effects)].map((name) => `s3:${name.toLowerCase()}`),
+);
 
 /**
  * Validates a policy and returns it in stored form, in which unique ids replace the ARNs of users and roles.
@@ -49,13 +54,22 @@ function checkStatement(
 ): void {
   if (action.values.length === 0) throw malformedPolicy('Missing required field Action');
   if (resource?.values.length === 0) throw malformedPolicy('Missing required field Resource');
-  if (!action.values.every((name) => ACTION.test(name))) throw malformedPolicy('Policy has invalid action');
+  const invalid = action.values.find((name) => !namesAction(name, budget));
+  if (invalid !== undefined) throw malformedPolicy('Policy has invalid action', { Detail: invalid });
   if (!resource?.values.every((name) => isResourceOfBucket(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
   // These principal types could never match an S3 caller in Lockholm.
   if (principal?.values.some(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated'))
     throw malformedPolicy('Invalid principal in policy');
+}
+
+/** Whether the pattern matches an action of S3. A Deny of any other pattern would protect nothing. */
+function namesAction(pattern: string, budget: StepBudget): boolean {
+  const name = pattern.toLowerCase();
+  if (name === '*' || ACTIONS.has(name)) return true;
+  const glob = compileWildcards(name);
+  return name.startsWith('s3:') && ACTIONS.values().some((action) => matches(glob, action, budget));
 }
 
 /** Whether the pattern can match the bucket or an object in it. */
