@@ -160,6 +160,7 @@ test('creating an account shows its access key once, in the format of AWS client
     /\[lockholm-222233334444\]\naws_access_key_id = AKIA\w{16}\naws_secret_access_key = \S{40}\n/,
   );
   assert.match(stdout, /\[profile lockholm-222233334444\]\nregion = us-east-1\nendpoint_url = http:\S+\n/);
+  assert.match(stdout, /^ca_bundle = .*trust-nothing\.pem$/m);
   assert.match(stdout, /use profile lockholm-222233334444(?!-root)/);
   assert.match(stdout, /\[lockholm-222233334444-root\]\naws_access_key_id = AKIA/);
   const listed = await run('account', 'list');

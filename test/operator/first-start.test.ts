@@ -54,7 +54,7 @@ const keyInFile = () => readCredentials(join(data, 'credentials')).accessKeyId;
 
 test('a new data folder gets an account, and client files that only the owner can read', async () => {
   await prepare();
-  assert.deepEqual(readdirSync(data).toSorted(), ['config', 'credentials']);
+  assert.deepEqual(readdirSync(data).toSorted(), ['config', 'credentials', 'trust-nothing.pem']);
   for (const name of ['config', 'credentials']) {
     assert.equal(statSync(join(data, name)).mode & 0o777, 0o600, name);
   }
@@ -64,7 +64,7 @@ test('a new data folder gets an account, and client files that only the owner ca
   );
   assert.match(
     text('config'),
-    /^#.*\n\[default\]\nregion = us-east-1\nendpoint_url = http:\/\/127.0.0.1:4566\ns3 =\n {2}signature_version = s3v4\nservices = (\S+)\n\n\[services \1\]\ns3_control =\n {2}endpoint_url = http:\/\/localhost:4566\n$/,
+    /^#.*\n\[default\]\nregion = us-east-1\nendpoint_url = http:\/\/127.0.0.1:4566\ns3 =\n {2}signature_version = s3v4\nca_bundle = .*\/trust-nothing.pem\nservices = (\S+)\n\n\[services \1\]\ns3_control =\n {2}endpoint_url = http:\/\/localhost:4566\n$/,
   );
   assert.deepEqual(await accessKeys(), { [keyInFile()]: 'Active' });
   const events = (await operator.journalled()).filter((event) => event.includes(keyInFile()));
@@ -77,8 +77,7 @@ test('a new data folder gets an account, and client files that only the owner ca
 test('client files that the user removed are not recreated at the next start', async () => {
   await prepare();
   const keys = await accessKeys();
-  rmSync(join(data, 'credentials'));
-  rmSync(join(data, 'config'));
+  for (const name of readdirSync(data)) rmSync(join(data, name));
   await prepare();
   assert.deepEqual(readdirSync(data), []);
   assert.deepEqual(await accessKeys(), keys);
@@ -126,6 +125,10 @@ test('the config file tracks the endpoint until the user edits it', async () => 
   await prepare();
   await prepare('http://127.0.0.1:9999');
   assert.match(text('config'), /endpoint_url = http:\/\/127.0.0.1:9999\n/);
+  // Clients need the public CAs for a server behind a proxy, or with a certificate of the operator's.
+  await prepare('https://kms.example.org');
+  assert.doesNotMatch(text('config'), /ca_bundle/);
+  await prepare('http://127.0.0.1:9999');
   const edited = text('config').replace('127.0.0.1:9999', 'kms.example.org');
   writeFileSync(join(data, 'config'), edited);
   await prepare('http://127.0.0.1:7777');

@@ -168,7 +168,9 @@ export async function findServer(
   const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
   const local = mayUseFolder && usesFolder ? await readClientSettings(options.data) : {};
   const url = named || local.endpoint_url;
-  const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
+  // Plain HTTP needs no CA, so the trial server's profile keeps working after its folder has moved.
+  const bundle =
+    !url?.startsWith('http:') && (profile.caBundle || (url === local.endpoint_url && local.ca_bundle));
   const ca = bundle ? readCaBundle(bundle, profile.name) : undefined;
   const hasOneCertificate = ca?.match(/BEGIN CERTIFICATE/g)?.length === 1;
   const caFile = bundle

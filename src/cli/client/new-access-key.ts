@@ -16,7 +16,7 @@ import {
   s3ControlSection,
 } from '@lockholm/operator/accounts/aws-files';
 import { type JoinFile, onlyCertificates } from '@lockholm/operator/accounts/join-file';
-import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { authorityPath, unusedAuthorityPath } from '@lockholm/operator/tls/authority-files';
 import { newRootProfile } from '@lockholm/platform/auth/root-key-steps';
 import type { ServerOptions } from '../program/program.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -200,7 +200,7 @@ function showProfile(
     `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
       `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${quoteForShell(profile)}\n` +
       `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}` +
-      (caFile === undefined
+      (caFile === undefined || endpoint.startsWith('http:')
         ? ''
         : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}\nUse that shell only for this server, because its CA can sign for any host.`),
   );
@@ -210,9 +210,9 @@ function showProfile(
 export async function clientDefaults(data: string): Promise<Pick<NewKey, 'endpoint' | 'region' | 'caFile'>> {
   const { Endpoint, ClientRegion, Certificates } = await callOperator(data, 'GetStatus', {});
   const hasLocalCa = Certificates.some(({ Use }) => Use === 'local-ca');
-  return {
-    endpoint: Endpoint,
-    region: ClientRegion,
-    caFile: hasLocalCa ? authorityPath(resolve(data)) : undefined,
-  };
+  const defaults = { endpoint: Endpoint, region: ClientRegion };
+  if (hasLocalCa) return { ...defaults, caFile: authorityPath(resolve(data)) };
+  // Like the server's own profile, this one stops an old client that would call AWS instead.
+  const unused = unusedAuthorityPath(resolve(data));
+  return Endpoint.startsWith('http:') && existsSync(unused) ? { ...defaults, caFile: unused } : defaults;
 }

@@ -142,7 +142,7 @@ async function showReady(served: ServerSummary): Promise<void> {
 }
 
 function noticesOf({ seal, sealBesideData, dev, caBundle }: ServerSummary): readonly string[] {
-  const lines = [OLD_CLIENTS];
+  const lines: string[] = [];
   if (caBundle !== undefined) {
     lines.push(
       '',
@@ -210,9 +210,10 @@ const howToUseDev = (endpoint: string): readonly string[] => [
   // The JavaScript SDK reads only AWS_REGION, and boto3 only AWS_DEFAULT_REGION.
   '  export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1',
   '  aws kms create-key',
+  OLD_CLIENTS,
 ];
 
-function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly string[] {
+function howToUse({ data, seal, endpoint, login, caBundle }: ServerSummary): readonly string[] {
   const credentials = join(data, 'credentials');
   const config = join(data, 'config');
   if (!existsSync(credentials) || !existsSync(config)) {
@@ -228,6 +229,7 @@ function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly stri
       `To use it, enter the access key from ${credentials} here, then for example: aws kms create-key`,
       `  export AWS_PROFILE=lockholm AWS_ENDPOINT_URL=${quoteForShell(endpoint)}`,
       '  aws configure --profile lockholm',
+      OLD_CLIENTS,
     ];
   }
   return [
@@ -236,5 +238,7 @@ function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly stri
     `  export AWS_CONFIG_FILE=${quoteForShell(config)}`,
     // In a Git clone, the line that sets the PATH also names the data folder.
     ...(gitCloneShellSetup(data) === undefined ? [`  export LOCKHOLM_DATA=${quoteForShell(data)}`] : []),
+    // In the other cases, the profile's `ca_bundle` stops an old client.
+    ...(endpoint.startsWith('https:') && caBundle === undefined ? [OLD_CLIENTS] : []),
   ];
 }

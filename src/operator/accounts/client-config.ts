@@ -3,9 +3,12 @@
  * while the digest in its first line matches. An edited file belongs to the user, and is not changed.
  */
 import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
 import type { Log } from '@lockholm/base/log';
+import { unusedAuthorityPath } from '../tls/authority-files.ts';
+import { newUnusedAuthority } from '../tls/local-authority.ts';
 import { caBundleLine, configSection, s3ControlSection } from './aws-files.ts';
 
 export interface ClientConfig {
@@ -21,7 +24,21 @@ const FIRST_LINE =
 
 const digest = (section: string): string => hash('sha256', section).slice(0, 16);
 
-function render({ endpoint, region, caBundle }: ClientConfig): string {
+/**
+ * Returns the CA file that the profile names. An old client ignores the profile's endpoint and calls AWS, but
+ * obeys `ca_bundle`. So a server without TLS names a CA too, which stops that client at the TLS handshake.
+ * The file must hold a valid certificate, because some SDKs parse it even for an HTTP endpoint.
+ */
+async function prepareCaBundle({ data, endpoint, caBundle }: ClientConfig): Promise<string | undefined> {
+  if (!endpoint.startsWith('http:')) return caBundle;
+  const path = unusedAuthorityPath(data);
+  if (!existsSync(path)) await replaceFileDurably(path, newUnusedAuthority(), 0o644);
+  return path;
+}
+
+async function render(config: ClientConfig): Promise<string> {
+  const { endpoint, region } = config;
+  const caBundle = await prepareCaBundle(config);
   const trust = caBundle === undefined ? '' : caBundleLine(caBundle);
   const section = configSection('default', endpoint, region) + trust + s3ControlSection('default', endpoint);
   return (
@@ -51,7 +68,7 @@ export async function keepClientConfig(config: ClientConfig): Promise<void> {
 
 async function update(config: ClientConfig, text: string): Promise<void> {
   if (isUneditedConfig(text)) {
-    if (text !== render(config)) await write(config);
+    if (text !== (await render(config))) await write(config);
   } else if (!text.includes(config.endpoint)) {
     config.log.warn('the config file for AWS clients was edited and does not name this endpoint', {
       file: configPath(config.data),
@@ -61,5 +78,5 @@ async function update(config: ClientConfig, text: string): Promise<void> {
 }
 
 const configPath = (data: string): string => join(data, 'config');
-const write = (config: ClientConfig): Promise<void> =>
-  replaceFileDurably(configPath(config.data), render(config), 0o600);
+const write = async (config: ClientConfig): Promise<void> =>
+  replaceFileDurably(configPath(config.data), await render(config), 0o600);

@@ -91,9 +91,18 @@ async function readAuthority(data: string) {
  * means that the key was lost.
  */
 async function writeAuthority(data: string, key: KeyObject): Promise<void> {
-  const name = distinguishedName({ CN: NAME });
+  await mkdir(join(data, 'tls'), { recursive: true, mode: 0o700 });
+  await replaceFileDurably(authorityKeyPath(data), pemOfKey(key), 0o600);
+  await replaceFileDurably(authorityPath(data), selfSigned(NAME, key), 0o644);
+}
+
+/** Returns the certificate of a CA whose key is discarded. A client that trusts only this CA trusts no server. */
+export const newUnusedAuthority = (): string => selfSigned('Lockholm unused CA', newKey());
+
+function selfSigned(CN: string, key: KeyObject): string {
+  const name = distinguishedName({ CN });
   const usage = new KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign);
-  const certificate = issueCertificate({
+  return issueCertificate({
     spki: spkiOf(key),
     subject: name,
     issuer: name,
@@ -105,9 +114,6 @@ async function writeAuthority(data: string, key: KeyObject): Promise<void> {
       extension(id_ce_subjectKeyIdentifier, keyIdentifier(key)),
     ],
   });
-  await mkdir(join(data, 'tls'), { recursive: true, mode: 0o700 });
-  await replaceFileDurably(authorityKeyPath(data), pemOfKey(key), 0o600);
-  await replaceFileDurably(authorityPath(data), certificate, 0o644);
 }
 
 function issueFor(names: readonly string[], issuerKey: KeyObject): TlsCertificate {

@@ -1,15 +1,20 @@
 /** The whole life of a key with the `aws` command, in order. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { promisify } from 'node:util';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
+import { certificateFor } from '../../support/xks-proxy.ts';
 import { aws, clientEnvironment } from './environment.ts';
 
-// Subjects: src/kms/ src/platform/api/
+// Subjects: src/kms/ src/operator/accounts/ src/platform/api/
 await requirePrograms('python-clients');
 
 let server: TestServer;
@@ -176,4 +181,35 @@ test('an unsupported service is refused with an error that names it', async () =
       service,
     );
   }
+});
+
+test("a client that ignores the profile's endpoint sends nothing to another server", async (t) => {
+  // This server stands for AWS, and REQUESTS_CA_BUNDLE for the public CAs that the client trusts by default.
+  const certificate = certificateFor('127.0.0.1');
+  const received: string[] = [];
+  const elsewhere = createServer(certificate, ({ method, url }, response) => {
+    received.push(`${method} ${url}`);
+    response.writeHead(403, { connection: 'close' }).end();
+  });
+  await once(elsewhere.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => elsewhere.close());
+  writeFileSync(inFolder('public.pem'), certificate.cert);
+  const endpoint = `https://127.0.0.1:${(elsewhere.address() as AddressInfo).port}`;
+  const upload = (AWS_CONFIG_FILE: string) =>
+    promisify(execFile)(
+      aws,
+      ['s3', 'cp', inFolder('public.pem'), 's3://papers/a', '--endpoint-url', endpoint],
+      {
+        env: {
+          ...clientEnvironment(server),
+          AWS_CONFIG_FILE,
+          AWS_MAX_ATTEMPTS: '1',
+          REQUESTS_CA_BUNDLE: inFolder('public.pem'),
+        },
+      },
+    );
+  await assert.rejects(upload(server.configFile), /SSL validation failed/);
+  assert.deepEqual(received, []);
+  await assert.rejects(upload(inFolder('no-profile')), /403/);
+  assert.deepEqual(received, ['PUT /papers/a']);
 });
