@@ -49,8 +49,9 @@ test('no interface repeats the flags of a command', () => {
   assert.deepEqual(
     filesWhere((code) => /\binterface \w*Options\b|\btype \w*Options = \{/.test(code)),
     [
-      // Commands check that they have a flag for each member of these two.
+      // Commands check that they have a flag for each member of these three.
       'src/cli/commands/audit/filter.ts',
+      'src/cli/commands/audit/period.ts',
       'src/cli/commands/volume/link.ts',
       // These three are not about flags.
       'src/cli/pkcs11-bridge/cluster.ts',

@@ -198,7 +198,8 @@ test('every example parses', () => {
   for (const wrong of ['key forge', 'key rotate', 'key list --bogus', 'init now', 'hsm mode open'])
     assert.ok(problemOf(wrong), wrong);
   assert.deepEqual(
-    examples.flatMap(({ line }) => problemOf(line) ?? []),
+    // A shell expands the home folder before the program sees it.
+    examples.flatMap(({ line }) => problemOf(line.replaceAll(' ~/', ' /home/ana/')) ?? []),
     [],
   );
 });

@@ -57,7 +57,7 @@ const notUtf8 = (place: string): TextFileError =>
     `${place}: the text is not UTF-8. Save it as UTF-8, and not as UTF-16 or Windows-1252.`,
   );
 
-/** Collects the chunks of a file. It counts them as they arrive, because a pipe has no size to check first. */
+/** Collects the chunks of a file. It counts them as they arrive, because a pipe has no size. */
 class Chunks {
   readonly #chunks: Buffer[] = [];
   readonly #name: string;

@@ -12,7 +12,7 @@ import { printJson } from '../terminal/output.ts';
 
 const LIMIT = { maxBytes: 256 * 1024 };
 
-/** Reads a file, or standard input for `-`. Rejects with a Failure if it is not UTF-8, or is above 256 KiB. */
+/** Reads a file, or standard input for `-`. Rejects with a Failure unless it is UTF-8 of up to 256 KiB. */
 export const readText = (path: string): Promise<string> =>
   path === '-' ? readTextStream(process.stdin, 'standard input', LIMIT) : readTextFile(path, LIMIT);
 
