@@ -53,6 +53,12 @@ export interface S3Operation<Input = unknown> {
    * while the database is corrupt (model/database-corruption.ts).
    */
   readonly needsAllRows?: true;
+  /**
+   * Set if the operation reads a version in the backup, and not the object that the request addresses. It
+   * then needs the permissions for that version (requests/stated-targets.ts) instead of `action`. `decode`
+   * MUST refuse a request without a retrieval token.
+   */
+  readonly readsBackup?: true;
   /** Set if the operation creates the bucket, which therefore need not exist. */
   readonly createsBucket?: true;
   /** Set if the request may be signed for a Region other than the bucket's. */

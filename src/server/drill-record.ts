@@ -49,3 +49,6 @@ export async function readLastDrill(dataFolder: string): Promise<DrillRecord | u
 /** Replaces the record of the previous drill. */
 export const recordDrill = (dataFolder: string, record: DrillRecord): Promise<void> =>
   replaceFileDurably(recordPath(dataFolder), `${JSON.stringify(record)}\n`, 0o600);
+
+/** The name under which a drill counts HSM clusters as unproved. */
+export const HSM_CLUSTERS = 'HSM clusters';

@@ -363,6 +363,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 
 - A bucket policy can name every S3 action of AWS, and Lockholm's own. Any other action, or a wildcard that matches none, is refused with \`MalformedPolicy\`. As on AWS, identity-based policies and key policies accept unknown actions.
 - RekeyObjects is Lockholm's own operation, which is used by [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
+- UnwrapDataKey is Lockholm's own operation, which only [\`lockholm backup retrieve\`](backup.md#restoring-individual-objects) can use.
 - Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,
   Intelligent-Tiering, metrics, analytics and acceleration. No object changes its storage class, and no metric or export is written.
   The expiry in a rule with transitions works. A bucket's configurations of one kind can have 128 KiB in all.

@@ -43,6 +43,7 @@ const LONG_FILES = [
   'test/system/fixtures/0.9.0.system.test.ts',
   'test/system/listing-memory.system.test.ts',
   'test/system/migrate/seaweedfs.system.test.ts',
+  'test/system/retrieve/key-store.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
 ];
 

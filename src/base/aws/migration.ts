@@ -47,6 +47,15 @@ export const sourceHeaders = {
  */
 export const HISTORY_PARAMETER = 'lockholm-history';
 
+/**
+ * The header in which a retrieval gives its temporary server the data key of a version, in base64. The reply
+ * to `HISTORY_PARAMETER` has it with an empty value if the temporary server cannot decrypt that key itself.
+ */
+export const DATA_KEY_HEADER = 'x-amz-lockholm-data-key';
+
+/** The query parameter of UnwrapDataKey, with which a retrieval gets such a key from the live server. */
+export const UNWRAP_PARAMETER = 'lockholm-unwrap';
+
 /** The query parameter of ListObjectVersions that adds `SourceVersionId`, `CopyPosition` and `Exposure`. */
 export const SOURCE_PARAMETER = 'lockholm-source';
 

@@ -89,7 +89,7 @@ export const openByCustomer = (
 const BUCKET_KEY_BYTES = 1536;
 const LATER_KEY_BYTES = 128;
 
-/** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
+/** Wraps and unwraps object keys, and caches bucket keys. Only `revealDataKey` returns a data key. */
 export class ObjectKeys {
   readonly #roots: Roots;
   readonly #kms: DataKeys;
@@ -195,6 +195,25 @@ export class ObjectKeys {
     context: EncryptionContext,
   ): Promise<void> {
     (await this.#kms.unwrap(call, keyArn, Buffer.from(dataKey, 'base64'), context)).fill(0);
+  }
+
+  /**
+   * Has KMS decrypt a data key for the caller, and returns it in base64. Returns undefined unless that key
+   * wraps the object key of `binding`. A KMS data key wraps only one object key, so the result opens no other
+   * object. The encryption context alone does not ensure that, because it may name only the bucket.
+   */
+  async revealDataKey(
+    call: CallFacts,
+    binding: ObjectBinding,
+    wrap: Readonly<Record<'keyArn' | 'dataKey' | 'objectKey', string>>,
+    context: EncryptionContext,
+  ): Promise<string | undefined> {
+    const dataKey = await this.#kms.unwrap(call, wrap.keyArn, Buffer.from(wrap.dataKey, 'base64'), context);
+    const key = ObjectKey.unwrap(dataKey, Buffer.from(wrap.objectKey, 'base64'), binding);
+    const revealed = key && base64(dataKey);
+    key?.erase();
+    dataKey.fill(0);
+    return revealed;
   }
 
   /** Generates the key of a new bucket and returns it wrapped, in base64. */

@@ -71,6 +71,7 @@ import { rekeyObjects } from './rekey-objects.ts';
 import { tagResource } from './tag-resource.ts';
 import { unimplementedSettingReads } from './unimplemented-settings.ts';
 import { untagResource } from './untag-resource.ts';
+import { unwrapDataKey } from './unwrap-data-key.ts';
 import { updateObjectEncryption } from './update-object-encryption.ts';
 import { uploadPart } from './upload-part.ts';
 import { uploadPartCopy } from './upload-part-copy.ts';
@@ -141,6 +142,7 @@ export const operationTable: readonly S3Operation[] = [
   putObjectTagging,
   updateObjectEncryption,
   rekeyObjects,
+  unwrapDataKey,
   listTagsForResource,
   tagResource,
   untagResource,

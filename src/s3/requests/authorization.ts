@@ -188,13 +188,19 @@ async function resolve(
   }
 
   const missing = bucket && (await knownMissing(declaration, object, bucket, call, s3));
-  const write = { bucket, key, conditions, tags: encryption && (declaration.tags?.(input) ?? {}) };
+  const { readsBackup } = declaration;
+  const write = {
+    bucket,
+    key,
+    conditions,
+    tags: (encryption ?? readsBackup) && (declaration.tags?.(input) ?? {}),
+  };
   // The extra permissions for headers that only migrations and retrievals from the backup send.
   const migration = migrationWriteTargets(head, target, write, call, s3);
   const migrationTargets = migration instanceof Promise ? await migration : migration;
   return {
     resolved: { s3, bucket, from: undefined, choice, may, missing },
-    targets: [missing ? waive(target) : target, ...further, ...migrationTargets],
+    targets: [missing || readsBackup ? waive(target) : target, ...further, ...migrationTargets],
   };
 }
 

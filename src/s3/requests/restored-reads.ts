@@ -6,10 +6,10 @@
  * may use this file. Access is checked later, when the command writes each object to the live server.
  */
 
-import { HISTORY_PARAMETER, sourceHeaders } from '@lockholm/base/aws/migration';
+import { DATA_KEY_HEADER, HISTORY_PARAMETER, sourceHeaders } from '@lockholm/base/aws/migration';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
-import type { DataKeys } from '@lockholm/platform/service/data-keys';
+import { DataKeys } from '@lockholm/platform/service/data-keys';
 import type { S3, S3Call } from '../dependencies.ts';
 import { noSuchBucket } from '../errors.ts';
 import { inheritKeys } from '../model/earlier-keys.ts';
@@ -25,8 +25,8 @@ import { findOperation } from './find-operation.ts';
 export interface RestoredAccess {
   /** Unwraps data keys, regardless of the key policies and key states at the recovery point. */
   readonly dataKeys: DataKeys;
-  /** Returns an error code if the restored server cannot use this material of a KMS key. */
-  findObstacle(keyArn: string, materialId: string): Promise<string | undefined>;
+  /** Returns why the restored server cannot use this material of a KMS key, or undefined if it can. */
+  findObstacle(keyArn: string, materialId: string): Promise<'destroyed' | 'in-key-store' | undefined>;
   /** The time of the recovery point, in milliseconds since the epoch. */
   readonly time: number;
   readonly call: S3Call;
@@ -45,13 +45,19 @@ export function restoredReads(shared: S3, access: RestoredAccess): (head: HttpHe
     if (request.query.has(HISTORY_PARAMETER)) return describeHistory(request, bucket, access, s3);
     const operation = findOperation(reads, head.method, request);
     const target = { name, key, bucket, may: async () => true };
-    return operation.run(await operation.decode(request), target, access.call, s3);
+    const dataKey = head.get(DATA_KEY_HEADER);
+    const keys = dataKey === undefined ? s3.keys : shared.keys.withDataKeys(givenDataKey(dataKey));
+    return operation.run(await operation.decode(request), target, access.call, { ...s3, keys });
   };
 }
 
+/** Stands in for KMS in the read of a version whose data key the live server has decrypted. */
+const givenDataKey = (base64: string): DataKeys =>
+  new DataKeys(async () => ({ Plaintext: Buffer.from(base64, 'base64') }));
+
 /**
  * Returns, as JSON, the headers with which to write the version to the live server. They state its encryption
- * context, and its *history*: the keys that have protected it. Rejects if the version cannot be decrypted.
+ * context, and its *history*: the keys that have protected it. Rejects if no server can decrypt the version.
  */
 function describeHistory(
   { key, query }: S3Request,
@@ -60,16 +66,18 @@ function describeHistory(
   s3: S3,
 ): Promise<S3Answer> {
   return useObject(bucket, { key, version: query.get('versionId') }, s3, async ({ row: { value }, head }) => {
-    const { wrap, version, modified } = value;
+    const { wrap, version, modified, generation } = value;
     if (wrap.by === 'customer') throw unreadable('CustomerKey');
     const obstacle = wrap.by === 'kms' && (await findObstacle(wrap.keyArn, wrap.materialId));
-    if (obstacle) throw unreadable(obstacle);
+    if (obstacle === 'destroyed') throw unreadable('KeyDestroyed');
+    const isInKeyStore = obstacle === 'in-key-store';
     const history: VersionHistory = {
       earlier: inheritKeys('copy', value, bucket, time),
       ...(version === undefined ? { modified } : { version }),
       ...(wrap.by === 'kms' && {
         wrap: { keyArn: wrap.keyArn, dataKey: wrap.dataKey, ...(wrap.of && { of: wrap.of }) },
       }),
+      ...(isInKeyStore && { content: { generation, objectKey: wrap.objectKey } }),
     };
     // Drop the ARN from the encryption context. The live server adds it again, and it differs in another
     // bucket.
@@ -79,6 +87,7 @@ function describeHistory(
       json: JSON.stringify({
         [sourceHeaders.history]: encode(history),
         ...(hasContext && { 'x-amz-server-side-encryption-context': encode(context) }),
+        ...(isInKeyStore && { [DATA_KEY_HEADER]: '' }),
       }),
     };
   });

@@ -27,7 +27,7 @@ interface Write {
   readonly key: string;
   /** Returns the request's values for a condition key of a policy. */
   readonly conditions: ConditionsOf;
-  /** The version's tags. Undefined unless the request creates an object or starts an upload. */
+  /** The version's tags. Undefined unless the request creates an object, starts an upload or reads the backup. */
   readonly tags: Tags | undefined;
 }
 
@@ -72,7 +72,7 @@ async function retrievalReadTargets(
   // Name the original object in the audit event, even if its bucket is gone. The custody report, which shows
   // who can read which data, traces copies between buckets through it.
   if (!isForeign && retrieval.bucket !== bucket.id) call.record.resources.push(resource);
-  // Only a request that creates an object or starts an upload needs the read permissions.
+  // Only a request that creates an object, starts an upload or reads the backup needs the read permissions.
   if (tags === undefined) return [];
   const { version } = retrieved;
   const actions = [

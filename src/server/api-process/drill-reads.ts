@@ -15,7 +15,7 @@ import { scanAll } from '@lockholm/platform/database/scan-all';
 import type { Protection } from '@lockholm/platform/service/disclosure';
 import type { ResourceType } from '@lockholm/platform/service/resource';
 import { bindingOf, tokenOf, tokenTables } from '@lockholm/seal-rotation/domain-keys/token-rows';
-import type { DrillCounts } from '../drill-record.ts';
+import { type DrillCounts, HSM_CLUSTERS } from '../drill-record.ts';
 import type { ServingApiProcess } from './stages.ts';
 
 const REPORT_MS = 200;
@@ -98,7 +98,7 @@ async function openKeys({ rows, tables, engine }: ServingApiProcess, counter: Co
   for await (const { value } of scanAll(rows, keyTable, ''))
     if (value.inStore ?? value.inExternalStore) counter.add('unproved', 'keys in HSMs or external stores');
   for await (const { value } of scanAll(rows, clusterTable, ''))
-    if (value.state !== 'DELETED') counter.add('unproved', 'HSM clusters');
+    if (value.state !== 'DELETED') counter.add('unproved', HSM_CLUSTERS);
 }
 
 async function readResources(

@@ -32,7 +32,7 @@ export async function serveReads(apiProcess: ServingApiProcess, onListening: () 
     dataKeys: dataKeysOf(async (given) => (await keys.decrypt(ownerOf(given.KeyId), given)).plaintext),
     async findObstacle(keyArn, materialId) {
       const obstacle = await keys.obstacle(ownerOf(keyArn), keyArn, materialId);
-      return obstacle && (isDestroyedMaterial(obstacle) ? 'KeyDestroyed' : 'KeyStore');
+      return obstacle && (isDestroyedMaterial(obstacle) ? 'destroyed' : 'in-key-store');
     },
     time: assertDefined(apiProcess.restore, 'restore').time,
     call: readingCall(apiProcess.clock.now()),

@@ -339,7 +339,7 @@ const headerVariants: Readonly<Record<string, readonly Headers[]>> = {
   UploadPartCopy: [COPY],
 };
 /** These share their action with another operation, or are refused before they are authorized. */
-const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite)/;
+const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite|UnwrapDataKey)/;
 
 function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: boolean): string {
   if (marker?.[0] === 'tags/') return '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Asample?tagKeys=env';

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import type { DrillOptions, DrillResult } from '@lockholm/server/drill/contract';
-import type { DrillCounts } from '@lockholm/server/drill-record';
+import { type DrillCounts, HSM_CLUSTERS } from '@lockholm/server/drill-record';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -101,5 +101,9 @@ function showText(result: DrillResult): void {
     ['NOT BACKED UP', ...lines(notBackedUp)],
     ['DAMAGED', ...lines({ ...damaged, ...(losses > 0 && { 'losses in the restore': losses }) })],
   ]);
+  if (HSM_CLUSTERS in unproved)
+    print(
+      'This drill starts no HSM. To check a custom key store, its owner runs: lockholm key-store drill NAME',
+    );
   if (passed) print('The drill passed, and its copy is removed.');
 }

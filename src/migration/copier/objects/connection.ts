@@ -263,13 +263,13 @@ function isRequestedObject({ query, headers }: ReadRequest, reply: IncomingHttpH
   return etag !== undefined && reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
 }
 
-/** Whether a reply has the result of an upload: an ETag for content, or the document of a multipart step. */
+/** Whether a reply has the result of an upload: an ETag for content, or the result document of a POST. */
 function hasResult(
   { method, query = {} }: ReadRequest | WriteRequest,
   { etag }: IncomingHttpHeaders,
   body: Buffer,
 ): boolean {
-  if (method === 'POST') return body.includes('MultipartUploadResult');
+  if (method === 'POST') return body.includes('MultipartUploadResult') || body.includes('<DataKey>');
   const isContent = method === 'PUT' && (query.partNumber !== undefined || Object.keys(query).length === 0);
   return !isContent || etag !== undefined;
 }

@@ -3,11 +3,17 @@
  * same code as a migration. A version that cannot be restored is reported, and does not stop the others.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { HISTORY_PARAMETER, sourceHeaders } from '@lockholm/base/aws/migration';
+import {
+  DATA_KEY_HEADER,
+  HISTORY_PARAMETER,
+  sourceHeaders,
+  UNWRAP_PARAMETER,
+} from '@lockholm/base/aws/migration';
+import { parseXml } from '@lockholm/platform/api/rest-xml/xml';
 import type { Headers } from '../objects/connection.ts';
 import { isSuperseded, readBucketSettings, VersionCopier } from '../objects/copy.ts';
-import { addressOf } from '../objects/details.ts';
-import { isTransient, reportError } from '../objects/errors.ts';
+import { addressOf, type VersionAddress, type VersionDetails } from '../objects/details.ts';
+import { isTransient, RequestError, reportError } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
 import { BUCKET_KEY, KEY_ID, SSE } from '../objects/headers.ts';
 import { listPair } from '../objects/listing.ts';
@@ -20,7 +26,7 @@ import { reportSkipped } from './problems.ts';
  * The header that lists an object's earlier KMS keys, as sent for a delete marker. The list is empty, because
  * a delete marker is never encrypted.
  */
-const NO_HISTORY = { [sourceHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
+const NO_HISTORY: Headers = { [sourceHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
 
 /**
  * Copies all selected objects. `token` comes from the operator call RetrieveObjects, and authorizes the
@@ -32,7 +38,8 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
 
   const write: Write = async (plan, version, top) => {
     const { key, sourceVersions } = plan;
-    const history = version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
+    const { [DATA_KEY_HEADER]: lacksKey, ...history } =
+      version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
     const described: Headers = { ...history, [sourceHeaders.retrieval]: token };
     // These headers identify the original version, and the version that the write expects to be the newest.
     const stated = {
@@ -43,7 +50,10 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
       ...(top && { [sourceHeaders.after]: `${top.id}:${Math.floor(top.date / 1000)}` }),
       ...(version.exposures && { [sourceHeaders.exposures]: version.exposures }),
     };
-    const id = await copier.copy(addressOf(key, version, version === sourceVersions[0]), version, {
+    const listed = addressOf(key, version, version === sourceVersions[0]);
+    const address =
+      lacksKey === undefined ? listed : await withDataKey(job, settings.sourceDetails, listed, described);
+    const id = await copier.copy(address, version, {
       stated,
       describe: (original) => ({ ...encryptionHeadersOf(original), ...described }),
     });
@@ -97,6 +107,31 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
     }
   }
   if (skipped !== undefined) reportSkipped(job, skipped, key);
+}
+
+/**
+ * Has the live server decrypt the data key of a version under a key store, and returns the address with which
+ * the temporary copy can then read the version.
+ */
+async function withDataKey(
+  { destination }: RetrievalJob,
+  details: VersionDetails,
+  address: VersionAddress,
+  described: Headers,
+): Promise<VersionAddress> {
+  const tags = await details.readTags(address);
+  const headers = {
+    ...described,
+    [SSE]: 'aws:kms',
+    ...(tags.length > 0 && { 'x-amz-tagging': tags.join('&') }),
+  };
+  const request = { method: 'POST', key: address.key, query: { [UNWRAP_PARAMETER]: '' }, headers } as const;
+  const body = await destination.fetch(request).catch((error: unknown) => {
+    const isUnusable = error instanceof RequestError && error.code === 'KMS.KMSInvalidStateException';
+    throw isUnusable ? new RequestError('destination', error.status, 'KeyStore', '', error) : error;
+  });
+  const dataKey = parseXml(body, 'UnwrapDataKeyResult').one('DataKey')?.text ?? '';
+  return { ...address, headers: { ...address.headers, [DATA_KEY_HEADER]: dataKey } };
 }
 
 /** Returns the headers that give a copy the encryption of its original. */

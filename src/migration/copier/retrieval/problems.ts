@@ -10,7 +10,7 @@ const advice = {
   refused: `The profile may not read these versions under their old names and keys, or may not write them. If it should, allow that (docs/operations/backup-and-restore.md). ${AGAIN}`,
   'key-unusable': `The KMS key of these versions is disabled, about to be deleted, or lacks its material. Enable it, or import the material. ${AGAIN}`,
   'key-deleted': 'The KMS key or the key material of these versions was deleted, and does not come back.',
-  'key-store': 'These versions are under a key store, which a copy of the server cannot use.',
+  'key-store': `The key store of these versions is locked, disconnected or unreachable, or their KMS key is about to be deleted. Make the key usable. ${AGAIN}`,
   'customer-key':
     'These versions are under a key that their client supplies (SSE-C), which the backup lacks.',
   damaged:
@@ -27,8 +27,8 @@ const causes: Readonly<Record<string, Cause>> = {
   'failed-at-source:Damaged': 'damaged',
   'failed-at-source:ConnectionFailed': 'damaged',
   'failed-at-source:KeyDestroyed': 'key-deleted',
-  'failed-at-source:KeyStore': 'key-store',
   'failed-at-source:CustomerKey': 'customer-key',
+  'failed-at-destination:KeyStore': 'key-store',
   'failed-at-destination:KMS.DisabledException': 'key-unusable',
   'failed-at-destination:KMS.KMSInvalidStateException': 'key-unusable',
   'failed-at-destination:KMS.NotFoundException': 'key-deleted',

@@ -101,6 +101,7 @@ const kinds: ReadonlyMap<string, DeliveryKind> = new Map([
   ['Decapsulate', 'key'],
   ['DeriveSharedSecret', 'key'],
   ['GetObject', 'bucket'],
+  ['UnwrapDataKey', 'bucket'],
   ['CopyObject', 'bucket'],
   ['UploadPartCopy', 'bucket'],
   ['GetVolumeConnection', 'pool'],

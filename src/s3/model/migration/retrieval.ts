@@ -10,6 +10,7 @@
  */
 
 import { hash } from 'node:crypto';
+import type { EncryptionContext } from '@lockholm/base/aws/encryption-context';
 import { sourceHeaders } from '@lockholm/base/aws/migration';
 import type { AccountId } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
@@ -58,7 +59,15 @@ export interface VersionHistory {
    * bucket's ARN instead of the object's.
    */
   readonly wrap?: { readonly keyArn: string; readonly dataKey: string; readonly of?: 'bucket' };
+  /** The version's generation, and its object key as the data key wrapped it. Set for UnwrapDataKey. */
+  readonly content?: { readonly generation: string; readonly objectKey: string };
 }
+
+/** The fields of a version's history from which its object key can be unwrapped. */
+export type WrappedVersionKey = NonNullable<VersionHistory['wrap']> & NonNullable<VersionHistory['content']>;
+
+export const wrappedKeyOf = ({ wrap, content }: VersionHistory): WrappedVersionKey | undefined =>
+  wrap && content && { ...wrap, ...content };
 
 /** The token and the history that a retrieval sends with each write. */
 export interface Retrieved extends VersionHistory {
@@ -81,7 +90,7 @@ export function requestedRetrieval(head: HttpHead): Retrieved | undefined {
 function toHistory(text: string): VersionHistory | undefined {
   try {
     const history = JSON.parse(Buffer.from(text, 'base64').toString()) as VersionHistory;
-    const { earlier, version, modified, wrap } = history;
+    const { earlier, version, modified, wrap, content } = history;
     const keys = earlier.map(({ material, bucket, time, remains, isRewrapped }) => ({
       material: String(material),
       bucket: String(bucket),
@@ -94,7 +103,12 @@ function toHistory(text: string): VersionHistory | undefined {
       earlier: keys,
       ...(version && { version: String(version) }),
       ...(modified !== undefined && { modified: Number(modified) }),
-      ...(wrap && { wrap }),
+      ...(wrap && {
+        wrap: { keyArn: String(wrap.keyArn), dataKey: String(wrap.dataKey), ...(wrap.of && { of: wrap.of }) },
+      }),
+      ...(content && {
+        content: { generation: String(content.generation), objectKey: String(content.objectKey) },
+      }),
     };
   } catch {
     return undefined;
@@ -119,20 +133,35 @@ export async function requireRetrieval(
 }
 
 /**
+ * Returns the bucket that a version is retrieved from, and the encryption context of its data key there.
+ * Rejects with AccessDenied unless the retrieval covers the object.
+ */
+export async function findOldContext(
+  retrieved: Retrieved,
+  { context }: RequestedEncryption,
+  object: { readonly bucket: StoredBucket; readonly key: string },
+  call: S3Call,
+  s3: S3,
+): Promise<{ readonly bucket: string; readonly context: EncryptionContext }> {
+  const { bucket } = await requireRetrieval(retrieved, object, call.time, s3.rows);
+  const arn = retrieved.wrap?.of === 'bucket' ? bucketArn(bucket) : objectArn(bucket, object.key);
+  return { bucket, context: encryptionContextWithArn(arn, context) };
+}
+
+/**
  * Checks that KMS lets the caller decrypt the version's old data key, exactly as for a read of that version.
  * The write therefore fails if the key is disabled, its material is deleted, or a Deny or a condition on the
  * encryption context forbids the read.
  */
 export async function requireOldKey(
   retrieved: Retrieved,
-  { context }: RequestedEncryption,
+  asked: RequestedEncryption,
   object: { readonly bucket: StoredBucket; readonly key: string },
   call: S3Call,
   s3: S3,
 ): Promise<void> {
   const { wrap } = retrieved;
   if (wrap === undefined) return;
-  const { bucket } = await requireRetrieval(retrieved, object, call.time, s3.rows);
-  const arn = wrap.of === 'bucket' ? bucketArn(bucket) : objectArn(bucket, object.key);
-  await s3.keys.checkDataKey(call, wrap, encryptionContextWithArn(arn, context));
+  const { context } = await findOldContext(retrieved, asked, object, call, s3);
+  await s3.keys.checkDataKey(call, wrap, context);
 }

@@ -1,6 +1,8 @@
 /** The rows of S3 in which it calls KMS on the caller's behalf. */
 
 import { createHmac } from 'node:crypto';
+import { ObjectKey } from '../../../../src/s3/envelope/object-key.ts';
+import { bindingOf } from '../../../../src/s3/model/rows.ts';
 import { type S3Reply, send } from '../../../s3/s3-raw.ts';
 import { element } from '../../../support/any-service.ts';
 import type { Credentials } from '../../../system/clients/environment.ts';
@@ -117,6 +119,17 @@ const retrieveEncrypted = (
     };
   });
 
+/** Returns the history of a version in the backup, whose object key is wrapped under a new KMS key. */
+async function newWrappedKey(site: Site, { bucket, arn }: { bucket: string; arn: string }) {
+  const keyArn = await site.newKey();
+  const input = { KeyId: keyArn, KeySpec: 'AES_256', EncryptionContext: { 'aws:s3:arn': arn } };
+  const { CiphertextBlob: dataKey, Plaintext } = await site.json('kms:GenerateDataKey', input);
+  const generation = '00'.repeat(16);
+  const binding = bindingOf(bucket, arn.slice(arn.indexOf('/') + 1), generation);
+  const objectKey = ObjectKey.generate().wrap(Buffer.from(Plaintext, 'base64'), binding).toString('base64');
+  return { keyArn, history: { wrap: { keyArn, dataKey }, content: { generation, objectKey } } };
+}
+
 export const s3KeyRows: readonly Row[] = [
   row('s3:PutObject', 'under a KMS key', async (site) => {
     const [key, { path, arn }] = [await site.newKey(), await newName(site)];
@@ -139,6 +152,22 @@ export const s3KeyRows: readonly Row[] = [
   retrieveEncrypted('s3:CreateMultipartUpload', ({ s3 }, path, headers) =>
     s3('POST', `${path}?uploads`, { headers }),
   ),
+  row('s3:UnwrapDataKey', 'of a tagged version', async (site) => {
+    const [from, to] = [await newName(site), await newName(site)];
+    const { keyArn, history } = await newWrappedKey(site, from);
+    const headers = {
+      ...(await retrievalOf(site, from, to, { ...history, version: 'v1' })),
+      'x-amz-tagging': 'team=blue',
+    };
+    return {
+      needs: [
+        allow('lockholm:StateObjectDate', to.arn),
+        ...['GetObject', 'GetObjectVersion', 'GetObjectTagging'].map((name) => allow(`s3:${name}`, from.arn)),
+        useOf(keyArn, 'Decrypt', from.arn),
+      ],
+      send: ({ s3 }) => s3('POST', `${to.path}?lockholm-unwrap`, { headers }),
+    };
+  }),
   row('s3:PostObject', 'with tags, under a KMS key', async (site) => {
     const [key, { bucket, arn }] = [await site.newKey(), await newName(site)];
     const tagging = '<Tagging><TagSet><Tag><Key>team</Key><Value>blue</Value></Tag></TagSet></Tagging>';

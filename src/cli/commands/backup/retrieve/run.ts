@@ -15,14 +15,14 @@ import { assertDefined } from '@lockholm/base/ids';
 import { counted } from '@lockholm/base/text/counted';
 import { shellCommand as sh } from '@lockholm/base/text/printable';
 import type { Destination } from '@lockholm/migration/copier/destination';
-import { Problems } from '@lockholm/migration/copier/problems';
+import { type ProblemGroup, Problems } from '@lockholm/migration/copier/problems';
 import { type RetrievalListener, readRules, retrieveObjects } from '@lockholm/migration/copier/retrieve';
 import type { BucketRow, LifecycleRule } from '@lockholm/s3';
 import { ApiClient } from '../../../client/api-client.ts';
 import { loadProfile } from '../../../client/api-profile.ts';
 import { readText } from '../../../client/approval-files.ts';
 import { writeRequest } from '../../../client/approval-request.ts';
-import { withTarget } from '../../../client/command-line.ts';
+import { commandLine, withTarget } from '../../../client/command-line.ts';
 import { signInToDestination } from '../../../client/copier.ts';
 import { callApproved, callOperator } from '../../../client/operator-client.ts';
 import type { FindShares } from '../../../client/seal-shares.ts';
@@ -98,14 +98,32 @@ export async function retrieve(
     .catch((error: unknown) => Promise.reject(signal.aborted ? signal.reason : error))
     .finally(end);
   if (problems.isIncomplete) process.exitCode = EXIT_INCOMPLETE;
-  const Left = problems.groups.map((each) => ({
+  const groups = await Promise.all(problems.groups.map((group) => withKeyStoreSteps(group, input, options)));
+  const Left = groups.map((each) => ({
     Cause: each.cause,
     Count: each.count,
     Objects: each.subjects,
     Advice: each.advice,
   }));
   if (options.json) printJson({ ...retrieved, Left });
-  else printLines(resultLines(retrieved, input, problems));
+  else printLines(resultLines(retrieved, input, { groups, isIncomplete: problems.isIncomplete }));
+}
+
+/** Adds the commands that make the account's key stores usable, if versions were left for lack of one. */
+async function withKeyStoreSteps(
+  group: ProblemGroup,
+  { AccountId: account }: RetrievalInput,
+  options: RetrieveOptions,
+): Promise<ProblemGroup> {
+  if (group.cause !== 'key-store') return group;
+  const { KeyStores } = await callOperator(options.data, 'GetStatus', {});
+  const steps = KeyStores.filter(({ AccountId, Usable }) => AccountId === account && !Usable).map(
+    ({ CustomKeyStoreName: name, Region: region, ConnectionState: state, Command }) =>
+      state === 'DISCONNECTED' || Command === undefined
+        ? `To connect ${name}: \`${commandLine({ ...options, region }, 'key-store', 'connect', name)}\`.`
+        : `To make ${name} usable: \`${withTarget(Command, { ...options, region: undefined })}\`.`,
+  );
+  return { ...group, advice: [group.advice, ...steps].join(' ') };
 }
 
 /**
@@ -224,7 +242,7 @@ function policyNotice(
 const resultLines = (
   { Point, Versions, Bytes, CreatedBucket, Expires, ExpiringRule }: Retrieved,
   { ToBucket }: RetrievalInput,
-  { groups, isIncomplete }: Problems,
+  { groups, isIncomplete }: Pick<Problems, 'groups' | 'isIncomplete'>,
 ): readonly string[] => [
   ...(CreatedBucket
     ? [`Created ${ToBucket}, with the old versioning and default key, and no other setting.`]
