@@ -1,6 +1,6 @@
 /**
- * UnwrapDataKey, a Lockholm-specific operation for `lockholm backup retrieve`. The temporary copy of the server
- * has no HSMs, so it cannot decrypt a version under a custom key store. The live server decrypts that
+ * UnwrapDataKey, a Lockholm-specific operation for `lockholm backup retrieve`. The temporary copy of the
+ * server has no HSMs, so it cannot decrypt a version under a custom key store. The live server decrypts that
  * version's data key instead (docs/internals/decisions/retrieval.md).
  *
  * The key reveals the version's content, so the caller needs a retrieval token, and every permission to read

@@ -27,7 +27,7 @@ interface Write {
   readonly key: string;
   /** Returns the request's values for a condition key of a policy. */
   readonly conditions: ConditionsOf;
-  /** The version's tags. Undefined unless the request creates an object, starts an upload or reads the backup. */
+  /** The version's tags. Set only if the request creates an object or an upload, or reads the backup. */
   readonly tags: Tags | undefined;
 }
 

@@ -207,8 +207,8 @@ async function recordLocation({ api, clusterId, options, folder }: Setup, hsm: s
   const server = await findServerKeeping(folder.path, api, options.data);
   if (server !== undefined) return recordRecoveryFolder(api, clusterId, server);
   const machine = options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, hsm));
-  // The recovery folder of a tenant's host counts as a copy elsewhere, and also as being on that machine until
-  // the tenant has disconnected it.
+  // The recovery folder of a tenant's host counts as a copy elsewhere, and also as being on that machine
+  // until the tenant has disconnected it.
   if (folder.outlastsHost) await tagSecrets(api, clusterId, 'elsewhere');
   await tagSecrets(api, clusterId, machine);
 }
