@@ -20,8 +20,9 @@ import { effectsByAction } from '@lockholm/platform/service/effects';
 import { getBucket, isBucketName } from '@lockholm/s3';
 import { services } from '@lockholm/service-registry';
 import { declaredFacts, type Sources } from '../sources/index.ts';
-import { bucketGate, diskGate, type Gate, isReading, keyGate } from './callers/gates.ts';
+import { bucketGate, diskGate, type Gate, isReading, type KeyPermissions, keyGate } from './callers/gates.ts';
 import { gatesOfKey } from './callers/key-gates.ts';
+import { findKeyPermissions } from './callers/key-permissions.ts';
 import { type Path, Reach, rankOf, type TenantSearch } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { Disks } from './shared/disks.ts';
@@ -64,7 +65,8 @@ export async function whoCan(
     isStopped = performance.now() > deadline;
     return isStopped;
   };
-  const found = await reach.whoCan([gate, ...indirect.gates], ownerOf && { ownerOf, shouldStop });
+  const gates = [{ ...gate, keyPermissions: indirect.keyPermissions }, ...indirect.gates];
+  const found = await reach.whoCan(gates, ownerOf && { ownerOf, shouldStop });
   const paths = [...new Map([...indirect.paths, ...found])].sort(([, a], [, b]) => rankOf(a) - rankOf(b));
   const entries = paths.map(([principal, path]) => entryOf(principal, path, action, gate));
   const Access = ownerOf ? withinLimit(entries, gate.account) : entries;
@@ -97,13 +99,16 @@ function entryOf(Principal: string, steps: Path, asked: string, gate: Gate): Acc
   return {
     Principal,
     ...(grant && { Grant: grant.id }),
-    Through: steps.flatMap(({ effect, action, to }) => {
+    Through: steps.flatMap(({ effect, action, to, conditions, isCertain }) => {
+      // The conditions of a certain step concern only the claims that an issuer puts into its token.
+      if (isCertain && conditions.length > 0)
+        return `as ${to}, with a token of its choice (${conditions.join('; ')})`;
       if (effect === 'becomes') return `as ${to}`;
       if (effect === 'account') return action;
       if (to !== gate.arn) return `${action || 'access'} on ${to}`;
       return effect === 'reads' && [asked, ''].includes(action) ? [] : action;
     }),
-    Conditions: [...new Set(steps.flatMap(({ conditions }) => conditions))],
+    Conditions: [...new Set(steps.flatMap(({ conditions, isCertain }) => (isCertain ? [] : conditions)))],
   };
 }
 
@@ -113,6 +118,8 @@ interface IndirectAccess {
   readonly gates: readonly Gate[];
   /** The paths of callers that are not in the graph of principals, by the caller's name. */
   readonly paths: readonly (readonly [string, Path])[];
+  /** What a caller that passes the resource's own gate needs of the keys. */
+  readonly keyPermissions?: KeyPermissions;
 }
 
 const NO_INDIRECT_ACCESS: IndirectAccess = { gates: [], paths: [] };
@@ -152,6 +159,7 @@ async function findIndirectAccess(
   );
   return {
     gates,
+    ...(own.kind !== 'key' && { keyPermissions: await findKeyPermissions(sources, subject) }),
     paths: [...underDev, ...keyOwners, ...byProxy.map((step) => [step.from, [step]] as const)],
   };
 }

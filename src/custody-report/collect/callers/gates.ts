@@ -53,6 +53,19 @@ export interface Gate {
   readonly admitsOwner?: boolean;
   /** Further conditions under which the resource has the data in question, each in the form `if ...`. */
   readonly conditions?: readonly string[];
+  /** Set if the search is to check that a reader of the resource may also use its keys. */
+  readonly keyPermissions?: KeyPermissions | undefined;
+}
+
+/** What a reader of a bucket or a disk needs of the keys that encrypt it: see key-permissions.ts. */
+export interface KeyPermissions {
+  /** The KMS action that the reader needs on each key, and the gates of those keys. */
+  readonly action: string;
+  readonly gates: readonly Gate[];
+  /** The conditions that no policy in the search decides, each in the form `if ...`. */
+  readonly conditions: readonly string[];
+  /** Whether the objects have different keys, so that a reader may be able to read only some. */
+  readonly isPerObject: boolean;
 }
 
 const ASSUME_ROLE = 'sts:AssumeRole';

@@ -34,6 +34,7 @@ import type { Issued } from '../../sources/index.ts';
 import { type AccessStep, isRemoved, type RemovedPermits } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import type { Issuers } from './issuers.ts';
+import { withKeyPermissions } from './key-permissions.ts';
 import { NodeIndex } from './node-index.ts';
 import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';
 import { SEARCH_LIMITS, SearchBudget, unexaminedStep } from './search-budget.ts';
@@ -52,9 +53,19 @@ const isBetter = (path: Path, than: Path | undefined): boolean =>
 const mayImprove = (path: Path, known: Path | undefined): boolean =>
   known === undefined || (!isCertain(known) && isCertain(path));
 
-/** Orders paths for `whoCan`: 0 if certain, 1 if it changes permissions, and 2 if it has a condition. */
-export const rankOf = (path: Path): number =>
-  isCertain(path) ? 0 : path.every(({ conditions }) => conditions.length === 0) ? 1 : 2;
+/**
+ * Orders paths for `whoCan`: 0 if certain, 1 if it changes permissions, 2 if it has a condition, and 3 if it
+ * needs credentials that were obtained in the past. A way that is open now must not hide behind those.
+ */
+export function rankOf(path: Path): number {
+  const uncertain = path.filter((step) => !step.isCertain);
+  if (uncertain.some(usesKeptCredentials)) return 3;
+  if (uncertain.some(({ conditions }) => conditions.length > 0)) return 2;
+  return uncertain.length > 0 ? 1 : 0;
+}
+
+const usesKeptCredentials = ({ permits }: AccessStep): boolean =>
+  permits.some(({ kind }) => kind === 'session' || kind === 'access key');
 
 const outranks = (path: Path, known: Path | undefined): boolean =>
   known === undefined || rankOf(path) < rankOf(known);
@@ -380,6 +391,7 @@ export class Reach {
       const narrowed = await this.#narrowed.getOrInsertComputed(gate, () => this.#narrow(gate));
       step = this.#steps.find(from, narrowed);
     }
+    if (step && gate.keyPermissions) return withKeyPermissions(step, from, gate.keyPermissions, this.#steps);
     return step ?? (to && this.#heldStep(from, to));
   }
 

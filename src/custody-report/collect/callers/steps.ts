@@ -215,7 +215,9 @@ export class Steps {
       ),
       ...(node.kind === 'stranger' ? ['if the issuer gives tokens to the public'] : []),
     ];
-    const isCertain = conditions.length === 0 && isDirect(attempt);
+    // An issuer writes the claims of its tokens, so it can meet any condition on them.
+    const chosen = node.kind === 'issuer' && compiled && testsOnlyClaims(compiled) ? undecided : [];
+    const isCertain = conditions.length === chosen.length && isDirect(attempt);
     return { from: node.name, to: gate.arn, action, effect, permits, conditions, isCertain, unexamined };
   }
 
@@ -301,6 +303,15 @@ function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep
   const conditions = ['if it kept the connection key, until that is revoked or the volume is detached'];
   return { from: name, to: arn, action: '', effect: 'reads', permits: [], conditions, isCertain: false };
 }
+
+/** Whether every condition that a trust policy puts on a token concerns one of its claims, such as `HOST:sub`. */
+const testsOnlyClaims = ({ allow, deny }: CompiledPolicy): boolean =>
+  [...allow.filter(({ source }) => source.principal?.values.some(mayBeIssuer) ?? true), ...deny]
+    .flatMap(({ source }) => source.conditions)
+    .every(({ key }) => !/^(?:aws|sts):/i.test(key));
+
+const mayBeIssuer = ({ kind, name }: { readonly kind: string; readonly name: string }): boolean =>
+  kind === 'Federated' || name === '*';
 
 const hasToken = ({ kind }: PrincipalNode): boolean => kind === 'issuer' || kind === 'stranger';
 const isDirect = ({ effect }: Attempt): boolean => effect === 'reads' || effect === 'becomes';
