@@ -24,6 +24,11 @@ export const vocabulary = {
   party: { party: 'text', kind: 'text', owner: 'text' },
   /** The party is subject to this jurisdiction, whose government can compel it. */
   jurisdiction: { party: 'text', jurisdiction: 'text' },
+  /**
+   * The party acts for the data's owner, but may be another company, so its government can compel it without
+   * compelling the owner. The report derives this fact. An operator cannot declare it.
+   */
+  separate: { party: 'text' },
   /** The owners of this account run the server themselves. */
   selfhosted: { account: 'text' },
   /**

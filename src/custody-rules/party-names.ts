@@ -157,7 +157,7 @@ export function joinWords(items: readonly string[], last = 'and'): string {
 }
 
 /** The most names that a list shows before it is abbreviated. */
-export const MAX_NAMES = 3;
+const MAX_NAMES = 3;
 
 /** Joins names and abbreviates a long list: `a, b, c and 77 more`. */
 export function namesOf(names: readonly string[], max = MAX_NAMES): string {

@@ -14,7 +14,7 @@ import {
   partyKinds,
   TENANT,
 } from './facts.ts';
-import { accountAliases } from './names.ts';
+import { accountAliases, builtInParties } from './names.ts';
 import { SERVER_ROLES, UNNAMED } from './placeholders.ts';
 
 /** Looks up parties in the declared facts. */
@@ -74,6 +74,13 @@ export class People {
    */
   worksForOperator = (party: string): boolean =>
     this.operators.includes(party) || (SERVER_ROLES.some((role) => role === party) && !this.owner(party));
+
+  /**
+   * Whether a person or company was declared by name, with a jurisdiction of its own. An employee needs none,
+   * so the party may be a contractor, a bank or a notary, even if it is in its employer's country.
+   */
+  isSeparate = (party: string): boolean =>
+    !builtInParties.includes(party) && this.each('jurisdiction').some((fact) => fact.party === party);
 
   isUnnamed = (party: string): boolean => party.startsWith(UNNAMED);
 

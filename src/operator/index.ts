@@ -27,6 +27,7 @@ import { putRules } from './custodians/operations/put-rules.ts';
 import { reviewAction } from './custodians/operations/review-action.ts';
 import type { CustodianParts } from './custodians/parts.ts';
 import { listAccess } from './custody/list-access.ts';
+import { listEarlierHostNames } from './custody/list-host-names.ts';
 import { custodyOperations } from './custody/operations.ts';
 import type { ServerCustody } from './custody/start.ts';
 import { listMachines } from './machines/list-machines.ts';
@@ -81,6 +82,7 @@ const operatorOperations = ({
   approveSettings(custodians),
   ...custodyOperations(custody.api, rows),
   listAccess(custody.whoCan, rows),
+  listEarlierHostNames(rows),
   listMachines({ ...links, rows, keyHosts: custody.keyHosts }),
 ];
 

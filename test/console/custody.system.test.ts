@@ -161,7 +161,7 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   await checkPage(page, 'custody-public');
 });
 
-test('the warning about an imported key names the key, and every column fits 1,440 pixels', async (t) => {
+test('the assumption about an imported key names the key once, below the answers, and every column fits 1,440 pixels', async (t) => {
   const env = { AWS_SHARED_CREDENTIALS_FILE: server.credentialsFile, AWS_CONFIG_FILE: server.configFile };
   const [file, alias] = [join(folder.path, 'material'), 'imported_from_the_former_key_manager_in_frankfurt'];
   await writeFile(file, randomBytes(32));
@@ -169,8 +169,12 @@ test('the warning about an imported key names the key, and every column fits 1,4
   assert.equal(code, 0, stderr);
   const page = await open(t, '/custody');
   await page.setViewportSize({ width: 1440, height: 900 });
-  await page.getByText(`alias/${alias}: This assumes that you imported the key`).waitFor();
+  const assumption = page.getByText(`alias/${alias}: This assumes that you imported the key`);
+  await assumption.waitFor();
   await page.getByText('Still evaluating').waitFor({ state: 'detached' });
+  assert.equal(await page.getByText('This assumes that you imported the key').count(), 1);
+  const [answers, below] = [await page.locator('.by-party').boundingBox(), await assumption.boundingBox()];
+  assert.ok(answers && below && below.y > answers.y + answers.height);
   const box = await page
     .locator('.by-party')
     .getByRole('columnheader', { name: 'External principals' })

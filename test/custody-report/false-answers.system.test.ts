@@ -124,7 +124,8 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
     [
       'only-through',
       [
-        'This assumes that the machine is off when it is taken, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.',
+        'This assumes that the machine is off when it is taken. If it is running or asleep, ask about an attacker with root.',
+        'This assumes that you saved no secrets on the machine, such as in ~/.aws.',
         'This assumes that the machine that unseals the server refuses a stolen server.',
       ],
     ],

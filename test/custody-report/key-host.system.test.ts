@@ -92,7 +92,7 @@ test('each such "until revoked" says what the party keeps, and what is assumed',
   for (const who of ['root-attacker', 'stolen-server', 'provider', 'US government']) {
     const { level, caveats, how, noticed } = await reporter.ask(who, KEY);
     assert.deepEqual([level, caveats[0], noticed], ['until-revoked', KEEPS, 'You would not notice.'], who);
-    assert.match(caveats[1] ?? '', /neither stolen nor broken into.*tampered.*created or imported/);
+    assert.match(caveats.join(), /neither stolen nor broken into.*tampered.*created or imported/);
     assert.match(how, /keeps what it has read or decrypted/);
     assert.ok((await reporter.explain(KEY, who)).answer.includes(KEEPS));
   }

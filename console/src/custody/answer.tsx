@@ -58,11 +58,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
         <p className="headline">
           <strong className={tone}>{Answer}.</strong> {Because} {Noticed}
         </p>
-        {answer.Caveats.map((caveat) => (
-          <p key={caveat}>
-            <Prose>{caveat}</Prose>
-          </p>
-        ))}
+        {answer.Caveats.length > 0 && <Sentences all={answer.Caveats} />}
         {answer.Limit && <Limit text={answer.Limit.replace(ALL_LIMITS, '')} />}
         {Assumed && !onAssumption && (
           <p>

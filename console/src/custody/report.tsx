@@ -16,7 +16,7 @@ import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
-import { AnswerCell, groupAlike, readerOf, useAccount } from './subjects.tsx';
+import { AnswerCell, groupAlike, namesOf, readerOf, useAccount } from './subjects.tsx';
 import {
   Assumptions,
   capitalize,
@@ -30,8 +30,6 @@ import {
 import './encryption-options.css';
 import './report.css';
 
-/** The most resources that are named in one row or finding. */
-const MAX_NAMES = 5;
 /** The most findings that are explained in full. Each one needs another query. */
 const MAX_EXPLAINED = 8;
 
@@ -58,11 +56,6 @@ export function ReportPage() {
   );
 }
 
-function namesOf(names: readonly string[]): string {
-  const more = names.length - MAX_NAMES;
-  return `${names.slice(0, MAX_NAMES).join(', ')}${more > 0 ? ` and ${more.toLocaleString('en')} more` : ''}`;
-}
-
 interface ReportProps {
   readonly comparison: CompareEncryptionResponse;
   readonly pages: List<ListCustodyFindingsResponse>;
@@ -71,7 +64,7 @@ interface ReportProps {
 
 function Report({ comparison, pages, time }: ReportProps) {
   const { account } = useIdentity();
-  const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
+  const { subjects, parties, labels, findings, warnings, assumptions, omitted } = useAccount(pages);
   // Leave out S3's own root key (`s3-root`), whose answers only repeat those of its buckets.
   const rows = groupAlike(
     subjects.filter(({ Kind }) => Kind !== 's3-root'),
@@ -144,6 +137,12 @@ function Report({ comparison, pages, time }: ReportProps) {
             </table>
             <Limit />
           </div>
+        )}
+        {assumptions.length > 0 && (
+          <section>
+            <h3>Assumptions</h3>
+            <Sentences all={assumptions} />
+          </section>
         )}
         {omitted.length > 0 && (
           <section>

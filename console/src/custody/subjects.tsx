@@ -12,6 +12,7 @@ import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import TextFilter from '@cloudscape-design/components/text-filter';
 import { useMemo, useState } from 'react';
 import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
+import { labeledAssumptions } from '../../../src/custody-rules/assumption-list.ts';
 import { groupByAnswers } from '../../../src/custody-rules/levels.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
@@ -29,6 +30,26 @@ const MAX_OMITTED = 20;
 const FIRST_NAMES = 10;
 const MORE_NAMES = 100;
 
+/** The most resources that are named in one row, finding or assumption. */
+const MAX_NAMES = 5;
+
+export function namesOf(names: readonly string[]): string {
+  const more = names.length - MAX_NAMES;
+  return `${names.slice(0, MAX_NAMES).join(', ')}${more > 0 ? ` and ${more.toLocaleString('en')} more` : ''}`;
+}
+
+/** Lists each caveat of all pages once, with the names of the resources that it concerns, if any. */
+function assumptionsOf(subjects: readonly CustodySubject[], caveats: readonly string[]): readonly string[] {
+  const ofSubjects = new Set(subjects.flatMap(({ Assumptions }) => Assumptions));
+  return [
+    ...caveats.filter((caveat) => !ofSubjects.has(caveat)),
+    ...labeledAssumptions(
+      subjects.map(({ Label, Assumptions }) => [Label, Assumptions]),
+      namesOf,
+    ),
+  ];
+}
+
 /** Joins the pages of the account's resources (*subjects*) and findings. */
 export function useAccount(pages: List<ListCustodyFindingsResponse>) {
   return useMemo(() => {
@@ -40,7 +61,11 @@ export function useAccount(pages: List<ListCustodyFindingsResponse>) {
       parties: [...readers.values()].sort((a, b) => rank(a) - rank(b)),
       labels: new Map(subjects.map(({ Name, Label }) => [Name, Label])),
       findings: mergeFindings(pages.items),
-      warnings: pages.items.flatMap(({ Warnings, Caveats }) => [...Warnings, ...Caveats]),
+      warnings: pages.items.flatMap(({ Warnings }) => Warnings),
+      assumptions: assumptionsOf(
+        subjects,
+        pages.items.flatMap(({ Caveats }) => Caveats),
+      ),
       omitted: pages.items.flatMap(({ Omitted }) => Omitted.map(({ Name, Reason }) => `${Name}: ${Reason}`)),
     };
   }, [pages.items]);
@@ -123,7 +148,7 @@ export function AskForm() {
 
 export function SubjectsPage() {
   const pages = useFindingPages();
-  const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
+  const { subjects, parties, labels, findings, warnings, assumptions, omitted } = useAccount(pages);
   const [search, setSearch] = useState('');
   const rows = useMemo(() => {
     const wanted = search.trim().toLowerCase();
@@ -196,6 +221,11 @@ export function SubjectsPage() {
           />
         </div>
         <Limit />
+        {assumptions.length > 0 && (
+          <Container header={<Header>Assumptions</Header>}>
+            <Sentences all={assumptions} />
+          </Container>
+        )}
         <AskForm />
       </Palette>
     </Page>

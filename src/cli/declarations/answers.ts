@@ -9,7 +9,6 @@
  *
  * A *fact* is one declared statement, and a *party* is a person or company that facts refer to.
  */
-import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { listOf } from '@lockholm/base/text/comma-list';
 import { isAttacker, OPERATOR, partyKinds, TENANT } from '@lockholm/custody-rules/facts';
@@ -110,22 +109,24 @@ function isYes(answer: string, option: string): boolean {
   return answer === 'yes';
 }
 
-/** The server's machine can be declared under its name, or as `this`. A new answer replaces both. */
-const namesOfHost = (host: string): readonly string[] =>
-  [THIS, hostname()].includes(host) ? [THIS, hostname()] : [host];
-const onHost = (fact: string, host: string) => namesOfHost(host).map((name) => ({ fact, host: name }));
+/** A machine, with everything that is declared so far. */
+type DeclaredMachine = Pick<Context, 'facts' | 'host' | 'known'>;
+
+/** Returns the patterns for a fact about a machine under any of its names. A new answer replaces them all. */
+const onHost = (fact: string, { host, known }: DeclaredMachine) =>
+  known.namesOfHost(host).map((name) => ({ fact, host: name }));
 
 /** Returns the parties that are declared as the administrators or the provider of a machine. */
 export const partiesOn = (
   fact: 'root' | 'provider',
-  { facts, host }: Pick<Context, 'facts' | 'host'>,
+  { facts, host, known }: DeclaredMachine,
 ): readonly string[] =>
   facts.flatMap((each) =>
-    each.fact === fact && namesOfHost(host).includes(each.host ?? '') ? (each.party ?? []) : [],
+    each.fact === fact && known.namesOfHost(host).includes(each.host ?? '') ? (each.party ?? []) : [],
   );
 
 /** Returns the declared administrators of the machine or, if there are none, the report's placeholder. */
-function administrators(context: Pick<Context, 'facts' | 'host'>): readonly string[] {
+function administrators(context: DeclaredMachine): readonly string[] {
   const declared = partiesOn('root', context);
   return declared.length === 0 ? ['root'] : declared;
 }
@@ -134,7 +135,7 @@ function administrators(context: Pick<Context, 'facts' | 'host'>): readonly stri
  * Returns the machine's hosting providers. For hardware that the operator owns, the administrators are
  * recorded as the providers, and are omitted here.
  */
-export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
+export const companiesOn = (context: DeclaredMachine): readonly string[] =>
   partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
 
 /** Returns the jurisdictions that are declared for a party. */
@@ -174,8 +175,8 @@ const root: Topic = (answer, context) => {
   const isOwn = partiesOn('provider', context).length > 0 && companiesOn(context).length === 0;
   return {
     instead: [
-      ...onHost('root', host),
-      ...(isOwn ? onHost('provider', host) : []),
+      ...onHost('root', context),
+      ...(isOwn ? onHost('provider', context) : []),
       ...tenants.map((name) => party(name, 'root', OPERATOR)),
     ],
     facts: names.flatMap((name) => [
@@ -188,7 +189,7 @@ const root: Topic = (answer, context) => {
 
 /** Declares the machine's hosting provider. */
 const provider: Topic = (name, context) => {
-  const { host, facts } = context;
+  const { host, known, facts } = context;
   // Remove a former provider that has no other role. If it stayed, it would make every government's answer
   // "Not known".
   const isLeftOver = (company: string) =>
@@ -197,11 +198,11 @@ const provider: Topic = (name, context) => {
       (each) =>
         each.party !== company ||
         ['party', 'jurisdiction'].includes(each.fact ?? '') ||
-        (each.fact === 'provider' && namesOfHost(host).includes(each.host ?? '')),
+        (each.fact === 'provider' && known.namesOfHost(host).includes(each.host ?? '')),
     );
   const leftOver = companiesOn(context).filter(isLeftOver);
   return {
-    instead: [...onHost('provider', host), ...leftOver.map((company) => ({ party: company }))],
+    instead: [...onHost('provider', context), ...leftOver.map((company) => ({ party: company }))],
     facts:
       name === OWN_PREMISES
         ? administrators(context).map((owner) => ({ fact: 'provider', party: owner, host }))
@@ -353,13 +354,14 @@ const onlyCopy: Topic = (answer) => {
 const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secret }] });
 
 /** Declares that a PKCS#11 token is a hardware HSM, and who holds or can create its backups. */
-const hardware: Topic = (answer, { host, known, facts }) => {
+const hardware: Topic = (answer, context) => {
+  const { host, known, facts } = context;
   const [device, names] = pairOf(answer, 'DEVICE=NAMES');
   if (names === OWN_PREMISES)
     throw usage('--hardware needs whoever could make a backup of the device, such as its security officer.');
   const place = deviceName(device);
   return {
-    instead: onHost('hardware', host).map((fact) => ({ ...fact, place })),
+    instead: onHost('hardware', context).map((fact) => ({ ...fact, place })),
     facts: listOf(names === 'no' ? '' : names).flatMap((name) => [
       ...(known.isTenant(name, facts) ? [party(name, TENANT, TENANT)] : []),
       { fact: 'hardware', place, host, party: name },

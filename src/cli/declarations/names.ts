@@ -3,11 +3,12 @@
  * custody declare`, using the configuration file and, if it is running, the server.
  */
 
+import { hostname } from 'node:os';
 import { providerName } from '@lockholm/base/aws/issuers';
 import { parseAccountId } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
-import { builtInParties, issuerOfParty, issuerParty, OWNER } from '@lockholm/custody-rules/names';
+import { builtInParties, issuerOfParty, issuerParty, OWNER, THIS } from '@lockholm/custody-rules/names';
 import { partyText } from '@lockholm/custody-rules/party-names';
 import { canHaveJurisdiction, isPlaceholder } from '@lockholm/custody-rules/placeholders';
 import type { Custodians } from '@lockholm/operator/custodians/operations/describe-custodians';
@@ -25,6 +26,8 @@ interface ServerNames {
   readonly custodians: readonly string[];
   /** Whether the custodians' rules allow legal orders. */
   readonly allowsOrders?: boolean;
+  /** The names that the server's machine had before its present one. */
+  readonly earlierHostNames?: readonly string[];
   /** The parties that the report names, if it has been fetched. */
   readonly reported?: readonly string[];
 }
@@ -59,9 +62,10 @@ export class DeclaredNames {
 
   /** `data` is the server's data folder. */
   static async open(data: string): Promise<DeclaredNames> {
-    const [listed, described] = await Promise.all([
+    const [listed, described, earlier] = await Promise.all([
       callOperatorIfRunning(data, 'ListAccounts', {}),
       callOperatorIfRunning(data, 'DescribeCustodians', {}),
+      callOperatorIfRunning(data, 'ListEarlierHostNames', {}),
     ]);
     const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
     const people = custodians?.rules.people ?? [];
@@ -70,8 +74,18 @@ export class DeclaredNames {
         accounts: listed.Accounts,
         custodians: people.map(({ name }) => name),
         allowsOrders: custodians?.rules.actions.disclose !== undefined,
+        earlierHostNames: earlier?.Names ?? [],
       },
     );
+  }
+
+  /**
+   * Returns all names under which a machine can be declared. The server's machine also has the name `this`,
+   * and the names that it had before.
+   */
+  namesOfHost(host: string): readonly string[] {
+    const own = [THIS, hostname()];
+    return own.includes(host) ? [...own, ...(this.#server?.earlierHostNames ?? [])] : [host];
   }
 
   /** Whether the server is running and accepts legal orders. */

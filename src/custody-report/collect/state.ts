@@ -27,7 +27,7 @@ export { accessKeysOfKeepers } from './secrets/recovery-folder.ts';
 
 export { stolenPresharedKeys } from './machine-kinds.ts';
 export { isDeclared, isOnServer, presentKeyHosts } from './shared/key-hosts.ts';
-export { machinesOf } from './shared/nodes.ts';
+export { machinesOf, presentName } from './shared/nodes.ts';
 
 // The state of keys, and their copies in HSMs.
 

@@ -19,5 +19,5 @@ export type { LogFacts } from './report/witnesses.ts';
 
 export { delayedNoticeCaveats } from './notes/caveats.ts';
 export { listFindings, subjectDetails, subjectSummary } from './report/console.ts';
-export { labeledAssumptionNotes } from './report/overview.ts';
+export { assumptionNotes } from './report/overview.ts';
 export { theftSummary } from './report/theft.ts';

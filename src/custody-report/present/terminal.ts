@@ -10,5 +10,5 @@ export { formatReport } from './terminal/report.ts';
 
 // The access paths of one answer.
 
-export { pathBlocks, questionLine } from './terminal/paths.ts';
+export { pathBlocks, questionLines } from './terminal/paths.ts';
 export { stepLines } from './words/proof-steps.ts';

@@ -12,6 +12,7 @@ export {
   suppliedIssuersOf,
 } from './records/declarations.ts';
 export { eraseAndRecord } from './records/erasures.ts';
+export { earlierHostNames } from './records/host-identity.ts';
 export { type KeyHosts, readKeyHosts, recordKeyHosts, registeredKeyHosts } from './records/key-hosts.ts';
 export { nodeHostTable, recordNodeHost, withNodes } from './records/node-hosts.ts';
 export { recordDeclarations } from './records/record-declarations.ts';

@@ -25,6 +25,8 @@ import type { KeyHosts } from './records/key-hosts.ts';
 /** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {
   readonly host: string;
+  /** The names that this machine had before, by which declarations may still refer to it. */
+  readonly earlierNames?: readonly string[];
   /** The operating system user that runs the API process and the engines. */
   readonly user: string;
   readonly endpoint: string;

@@ -19,8 +19,8 @@ import {
 } from '../evaluate/index.ts';
 import { type SubjectReport, toReader } from '../evaluate/results.ts';
 import {
+  assumptionNotes,
   delayedNoticeCaveats,
-  labeledAssumptionNotes,
   listFindings,
   subjectDetails,
   subjectSummary,
@@ -66,7 +66,7 @@ export function tenantApi(
         Findings: listFindings(subjects),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
         Warnings: [...warnings, ...(theft ? [theftSummary(theft)] : [])],
-        Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...labeledAssumptionNotes(subjects)],
+        Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
         Next: next,
       };
     },

@@ -15,6 +15,7 @@ import { type ApiProcessSources, CustodyThread, type SharedApi } from '@lockholm
 import {
   copiedHsmBackups,
   declarationsIn,
+  earlierHostNames,
   findCompanyAccounts,
   findFilesTogether,
   knownBackups,
@@ -139,6 +140,7 @@ async function sourcesOf(
       const { signIn, signInClient, signInClaim, signInAccount } = server.access?.() ?? settings;
       return {
         ...own,
+        earlierNames: earlierHostNames(await declarationsIn(rows)),
         settingSecrets: settingSecrets(settings),
         companyAccounts,
         signInAccount,

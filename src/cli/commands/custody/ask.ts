@@ -11,7 +11,7 @@ import {
 import { parseStep } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
 import { paragraph } from '@lockholm/base/text/text-layout';
-import { pathBlocks, questionLine, stepLines } from '@lockholm/custody-report/present/terminal';
+import { pathBlocks, questionLines, stepLines } from '@lockholm/custody-report/present/terminal';
 import { answerParagraphs, defineTerms, levelStyles } from '@lockholm/custody-rules/levels';
 import { type Command, Option } from 'commander';
 import { withTarget } from '../../client/command-line.ts';
@@ -93,19 +93,26 @@ function linesOf(
   options: AskOptions,
 ): readonly string[] {
   const { Steps, Proof, Notes } = found;
-  const paragraphs = paragraphsOf(found, options);
+  const { answer, caveats, next } = paragraphsOf(found, options);
+  const [ofQuestion, ...itsCaveats] =
+    paths && options.question ? questionLines(paths, `${who}, ${options.question}`) : [];
   const impact = options.whatIf && !options.steps ? [] : found.Impact;
   // A pipe gets each paragraph on one line, so that scripts can search it.
   const { columns } = process.stdout;
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
+  const listed = (items: readonly string[]) => items.flatMap((each) => wrap(`- ${each}`));
   const blocks = [
-    ...paragraphs.map(wrap),
-    ...defineTerms([...paragraphs, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
-    impact.length > 0 ? ['Before you start:', ...impact.flatMap((each) => wrap(`- ${each}`))] : [],
+    ...answer.map(wrap),
+    listed(caveats),
+    ...next.map(wrap),
+    ...defineTerms([...answer, ...caveats, ...next, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
+    impact.length > 0 ? ['Before you start:', ...listed(impact)] : [],
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
-    paths && options.question ? wrap(questionLine(paths, `${who}, ${options.question}`)) : [],
+    ofQuestion
+      ? [...wrap(ofQuestion), ...listed(itsCaveats.filter((each) => ![...caveats, ...next].includes(each)))]
+      : [],
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
-    options.why ? Notes.flatMap(wrap) : [],
+    options.why ? listed(Notes.filter((note) => !itsCaveats.includes(note))) : [],
   ];
   return blocks
     .filter((lines) => lines.length > 0)
@@ -113,10 +120,13 @@ function linesOf(
 }
 
 /**
- * Returns the paragraphs of an answer, with the verdict first. A `--what-if` answer has a next step only with
- * `--steps`.
+ * Returns the paragraphs of an answer: the verdict with its reason, its caveats, and its limit with the
+ * next step. A `--what-if` answer has a next step only with `--steps`.
  */
-function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
+function paragraphsOf(
+  found: AskCustodyResponse,
+  { steps, whatIf }: AskOptions,
+): Readonly<Record<'answer' | 'caveats' | 'next', readonly string[]>> {
   const { Answer, Because, Noticed, Supposed, Caveats, Limit, After } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
   // The promised answer has a limit too, which matters to someone who is about to follow the steps.
@@ -125,13 +135,11 @@ function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions):
     whatIf && !steps
       ? []
       : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...limitAfter];
-  return [
-    `${Answer}. ${Because} ${Noticed}`.trim(),
-    ...supposed,
-    ...Caveats,
-    ...(Limit ? [Limit] : []),
-    ...next,
-  ];
+  return {
+    answer: [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed],
+    caveats: Caveats,
+    next: [...(Limit ? [Limit] : []), ...next],
+  };
 }
 
 /**

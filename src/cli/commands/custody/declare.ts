@@ -193,7 +193,7 @@ async function declareAsOperator(
     draft.validText();
   };
   const hasOptions = answered(options).length > 0;
-  const answers = hasOptions ? options : await promptForAnswers(file, host, validate, on);
+  const answers = hasOptions ? options : await promptForAnswers(file, about, validate, on);
   if (answered(answers).length === 0)
     return options.json ? printJson(file.facts) : print('Nothing was changed.');
   try {
@@ -234,9 +234,9 @@ async function completeOwnership(
   about: Parameters<typeof declareAnswers>[2],
   on: Terminal | undefined,
 ): Promise<string | undefined> {
-  if (statesOwnership(file.facts) || !describesServer(file.facts)) return undefined;
+  if (statesOwnership(file.facts) || !describesServer(file.facts, about.known)) return undefined;
   const declareOwnership = (selfHosted: string) => declareAnswers(file, { selfHosted }, about);
-  if (!describesServer(file.unchanged().facts) && !namesTenants(file.facts))
+  if (!describesServer(file.unchanged().facts, about.known) && !namesTenants(file.facts))
     declareOwnership(defaultSelfHosted(about.known.allowsOrders));
   else if (on !== undefined) {
     await ask(`${SELF_HOSTED_QUESTION}: `, '', declareOwnership, on);
@@ -250,9 +250,11 @@ async function completeOwnership(
 }
 
 /** Whether the facts give the operator's jurisdiction, or the provider or administrators of this machine. */
-const describesServer = (facts: readonly DeclaredItem[]): boolean =>
+const describesServer = (facts: readonly DeclaredItem[], known: DeclaredNames): boolean =>
   jurisdictionsOf(OPERATOR, facts).length > 0 ||
-  (['provider', 'root'] as const).some((role) => partiesOn(role, { facts, host: hostname() }).length > 0);
+  (['provider', 'root'] as const).some(
+    (role) => partiesOn(role, { facts, host: hostname(), known }).length > 0,
+  );
 
 /** Whether the facts describe a tenant or the data's owner separately from the operator. */
 const namesTenants = (facts: readonly DeclaredItem[]): boolean =>
@@ -290,7 +292,7 @@ async function applyToServer(path: string, data: string): Promise<string | undef
  */
 async function promptForAnswers(
   { facts }: DeclarationsFile,
-  host: string,
+  { host, known }: { readonly host: string; readonly known: DeclaredNames },
   validate: (answers: Answers) => void,
   on: Terminal,
 ): Promise<Answers> {
@@ -321,8 +323,8 @@ async function promptForAnswers(
       statesOwnership(facts) ? [own.length > 0 ? 'yes' : 'no'] : [],
     );
   await question('jurisdiction', JURISDICTION_QUESTION, jurisdictionsOf(OPERATOR, facts));
-  const companies = companiesOn({ facts, host });
-  const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
+  const companies = companiesOn({ facts, host, known });
+  const isOwn = companies.length === 0 && partiesOn('provider', { facts, host, known }).length > 0;
   await question(
     'provider',
     `Who is the hosting provider of ${host}? Name ${hostingQuestion('this machine')}`,
@@ -338,7 +340,7 @@ async function promptForAnswers(
   await question(
     'root',
     'Who administers the machine? Names, separated by commas',
-    partiesOn('root', { facts, host }),
+    partiesOn('root', { facts, host, known }),
   );
   return answers;
 }

@@ -20,6 +20,7 @@ import { DISK_ATTACKER } from '@lockholm/custody-rules/server-vocabulary';
 import type { HsmCluster, Machine, Sources } from '../../sources/index.ts';
 import { declaredFacts } from '../../sources/index.ts';
 import { type AccessPeriod, accessToHsmHost } from '../shared/exposures.ts';
+import { presentName } from '../shared/nodes.ts';
 
 type ClusterDevice = NonNullable<HsmCluster['device']>;
 
@@ -41,10 +42,11 @@ export const isInHardware = (facts: readonly Fact[], { device }: HsmCluster): bo
 export async function findHardware(
   { hsm, declared }: Pick<Sources, 'hsm' | 'declared'>,
   account: string,
-  { host }: Machine,
+  machine: Machine,
 ): Promise<ClusterDevice | undefined> {
+  const { host } = machine;
   const places = factsOfKind(declaredFacts(declared), 'hardware').flatMap((fact) =>
-    fact.host === host || fact.host === THIS ? fact.place : [],
+    presentName(machine, fact.host) === host || fact.host === THIS ? fact.place : [],
   );
   if (places.length === 0) return undefined;
   const name = (await hsm.localDevices(account)).find((each) => places.includes(deviceName(each)));

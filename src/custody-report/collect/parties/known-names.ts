@@ -61,15 +61,17 @@ export function collectKnownNames({
     const [account = '', root] = id.split('/');
     return root === undefined ? [] : s3RootName(account, root);
   });
+  const hosts = [...hsms.hosts, ...registered.hosts];
   return {
     host,
+    earlierNames: (machine.earlierNames ?? []).filter((name) => !hosts.includes(name)),
     user,
     nodes,
     accounts: accounts.map(({ id, name }) => accountAliases(id, name)),
     custodians,
     earlierParties,
     keyHosts: hostsWithRootKey(machine),
-    hosts: [...hsms.hosts, ...registered.hosts],
+    hosts,
     users: [user, ...hsms.users, ...registered.users],
     processes: [API_PROCESS, ENGINE, ...hsms.processes, ...registered.processes],
     places: [

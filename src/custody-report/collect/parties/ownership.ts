@@ -21,7 +21,7 @@ import {
   OPERATOR,
   TENANT,
 } from '@lockholm/custody-rules/facts';
-import { accountAliases, externalParty, OWNER, SEAL, SLOT_HOLDERS } from '@lockholm/custody-rules/names';
+import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '@lockholm/custody-rules/names';
 import type { People } from '@lockholm/custody-rules/people';
 import { deviceWith, isQuorum } from '@lockholm/custody-rules/server-vocabulary';
 import type { Account, FormerJurisdiction } from '@lockholm/platform/auth/accounts';
@@ -60,7 +60,7 @@ export function applyDeployment(given: readonly Fact[], context: Context, owners
   const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
   // 3. Assume the missing hosting companies, and let parties inherit their group's jurisdictions.
   const withJurisdictions = withInheritedJurisdictions(
-    [...owned, ...hostingFacts(owned, context)],
+    [...owned, ...hostingFacts(owned, context), ...separateFacts(owned, people)],
     context,
     owners,
   );
@@ -135,9 +135,8 @@ const isCustodian = ({ party, kind }: Pick<FactOf<'party'>, 'party' | 'kind'>, m
 /**
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
  * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
- * exception is any backup holder, custodian or seal holder with a foreign jurisdiction, who can be compelled
- * without the owner. A named holder of the whole seal is an exception if it has any jurisdiction of its own,
- * because it may be a bank or a notary in the owner's country.
+ * exceptions can be compelled without the owner: a name with a jurisdiction of its own, and the unnamed
+ * custodians or seal holders if their jurisdiction is foreign.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -157,19 +156,14 @@ function runByOwner(
     jurisdictionsOf([party]).some((jurisdiction) => !homeJurisdictions.includes(jurisdiction));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
     (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
-  const isIndependentSealHolder = ({ party, kind }: FactOf<'party'>) =>
-    kind === 'seal-holder' &&
-    ![kind, SLOT_HOLDERS].includes(party) &&
-    jurisdictionsOf([party]).length > 0 &&
-    factsOfKind(facts, 'holder').some((fact) => fact.party === party && fact.secret === SEAL);
   const holders = plainBackupHolders(facts)
-    .filter((party) => !hasForeignJurisdiction(party))
+    .filter((party) => !hasForeignJurisdiction(party) && !people.isSeparate(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const worksForOwner = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
     (isCustodian(fact, machine) || people.worksForOperator(fact.party)) &&
     !isAbroad(fact) &&
-    !isIndependentSealHolder(fact);
+    !people.isSeparate(fact.party);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
   );
@@ -182,6 +176,14 @@ function runByOwner(
     ...withBasis(declaration.basis, ...roots),
   ];
 }
+
+/** Marks the parties that have a role on the owner's side, such as an HSM user, but may be other companies. */
+const separateFacts = (facts: readonly Fact[], people: People): readonly Fact[] =>
+  factsOfKind(facts, 'party').flatMap(({ party, kind, owner, basis }) =>
+    owner === TENANT && kind !== TENANT && kind !== 'other-account' && people.isSeparate(party)
+      ? { fact: 'separate', party, basis }
+      : [],
+  );
 
 /**
  * Treats all accounts that are declared as self-hosted as having the same owner. Each keeps its own
@@ -269,7 +271,9 @@ function withInheritedJurisdictions(
   ];
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
     if (owners.tenants.includes(party)) return ofOwner;
-    if (jurisdictions.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
+    // An administrator may be declared under the name of the group.
+    const hasOwn = jurisdictions.has(party) && party !== OPERATOR;
+    if (hasOwn || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
     const worksForOperator =
       (isCustodian({ party, kind }, machine) || people.worksForOperator(party)) &&
       (owner === OPERATOR || owner === TENANT);

@@ -24,12 +24,15 @@ import {
 } from '@lockholm/custody-rules/names';
 import { isPlaceholder } from '@lockholm/custody-rules/placeholders';
 import type { Machine } from '../../sources/index.ts';
+import { presentName } from './nodes.ts';
 import type { InvalidDeclaration } from './notes.ts';
 
 /** The names that exist on the server, against which declarations are checked. */
 export interface KnownNames extends Names {
   /** The name of the server's machine. */
   readonly host: string;
+  /** The names that it had before, unless another machine has them now. */
+  readonly earlierNames?: readonly string[];
   readonly user: string;
   /** The hosts and users of a high-availability cluster's current and former nodes. */
   readonly nodes?: Pick<NonNullable<Machine['nodes']>, 'present' | 'ever'> | undefined;
@@ -61,7 +64,9 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
   const declared = withOneNameForAccounts(given, known);
   // In a declaration, the host name `this` means the server's machine.
   const resolved = declared.map((fact) =>
-    'host' in fact && fact.host === THIS ? { ...fact, host: known.host } : fact,
+    'host' in fact && fact.host !== undefined
+      ? { ...fact, host: fact.host === THIS ? known.host : presentName(known, fact.host) }
+      : fact,
   );
   const parties = new Set([
     ...builtInParties,

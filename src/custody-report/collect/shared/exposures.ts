@@ -24,6 +24,7 @@ import type { DeclaredSince } from '../../sources/index.ts';
 import { declaredFacts } from '../../sources/index.ts';
 import { checkDeclarations, type KnownNames } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
+import { presentName } from './nodes.ts';
 
 /** A time span in which the declarations did not change, with the parties that had access. */
 export interface AccessPeriod {
@@ -120,6 +121,8 @@ function checkEntry({ from, facts, host, user }: DeclaredSince, known: KnownName
   const namesAtThatTime = {
     ...known,
     host: own.host,
+    // The earlier names of the present machine do not refer to a machine from which the server has moved.
+    earlierNames: presentName(known, own.host) === known.host ? (known.earlierNames ?? []) : [],
     user: own.user,
     nodes: { present: ever, ever },
     users: [own.user, ...known.users],

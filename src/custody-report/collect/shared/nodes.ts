@@ -27,6 +27,10 @@ export function withDistinctNodes(machine: Machine, declared: readonly Declared[
   return { ...machine, nodes: { ...nodes, present: distinct(nodes.present), ever: distinct(nodes.ever) } };
 }
 
+/** Returns the present name of a machine that a declaration names, which differs after a rename. */
+export const presentName = (machine: Pick<Machine, 'host' | 'earlierNames'>, host: string): string =>
+  machine.earlierNames?.includes(host) ? machine.host : host;
+
 /** Returns this machine, followed by a copy of its description for each node's host. */
 export const machinesOf = (machine: Machine): readonly Machine[] => [
   machine,

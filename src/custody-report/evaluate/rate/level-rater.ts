@@ -9,7 +9,7 @@
  * - A government is evaluated without your own parties. Any government can compel its residents, so counting
  *   you would give the same "Yes" for every encryption option. A government that must serve an order on you
  *   gets "Only through you". If a government cannot compel you, your staff in its jurisdiction still count,
- *   because it can compel them without you.
+ *   because it can compel them without you. So does a `separate` party, even in your own country.
  *   A government also has whatever it can seize (seizure.ts), even from you.
  * - A "No" must hold while the data is in use. A disconnected key store keeps all parties out, but only until
  *   you need the data again. If reconnecting the key store or reimporting the key would change a "No", the
@@ -183,9 +183,9 @@ export class LevelRater {
   }
 
   /**
-   * Returns a government without the owner's parties. If it cannot compel the owner, it keeps those who are
-   * declared to be in its jurisdiction, such as a contractor abroad, and those whose role is unknown. Any
-   * other actor is returned unchanged.
+   * Returns a government without the owner's parties, except for the `separate` ones. If it cannot compel the
+   * owner, it also keeps those who are in its jurisdiction, and those whose role is unknown. Any other actor
+   * is returned unchanged.
    */
   withoutYours(actor: Actor): Actor {
     const { kind, owner } = this.evaluation.parties;
@@ -194,7 +194,10 @@ export class LevelRater {
       !canOrderYou &&
       (kind(party) === UNKNOWN_ROLE ||
         this.evaluation.world.each('jurisdiction').some((fact) => fact.party === party));
-    const parties = actor.parties.filter((party) => owner(party) !== TENANT || isAbroad(party));
+    const separate = this.evaluation.world.each('separate').map(({ party }) => party);
+    const parties = actor.parties.filter(
+      (party) => owner(party) !== TENANT || separate.includes(party) || isAbroad(party),
+    );
     return actor.kind === 'authority' && parties.length < actor.parties.length
       ? { ...actor, parties }
       : actor;

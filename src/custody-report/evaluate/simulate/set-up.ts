@@ -12,7 +12,7 @@ import { accountAliases, OWNER, THIS } from '@lockholm/custody-rules/names';
 import { People } from '@lockholm/custody-rules/people';
 import { getAccount } from '@lockholm/platform/auth/accounts';
 import { type Declared, declaredFacts, type Sources } from '../../collect/index.ts';
-import { machinesOf } from '../../collect/state.ts';
+import { machinesOf, presentName } from '../../collect/state.ts';
 
 /**
  * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so every
@@ -36,7 +36,7 @@ export interface SetUp {
  * one company with all their jurisdictions.
  */
 export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
-  const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
+  const { people, tenant, aliases, recorded, hosts, machine } = await read(sources, account);
   const jurisdictionsOf = (parties: readonly string[]) =>
     people
       .each('jurisdiction')
@@ -51,8 +51,8 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
     name: parties.join(' and '),
     jurisdictions: union(parties.map((party) => jurisdictionsOf([party]))),
   });
-  const providers = people.each('provider').filter(({ host }) => hosts.has(host));
-  const declared = new Set(providers.map(({ host }) => host));
+  const providers = people.each('provider').filter(({ host }) => hosts.has(presentName(machine, host)));
+  const declared = new Set(providers.map(({ host }) => presentName(machine, host)));
   // A provider must be declared for `this` (all machines of the server), or for every host. `hosts` includes
   // `this`.
   const isDeclared = declared.has(THIS) || declared.size === hosts.size - 1;
@@ -63,7 +63,7 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   const yourJurisdictions = [...new Set([...recorded, ...jurisdictionsOf([OWNER, tenant, ...aliases])])];
   return {
     runBy: isYours ? 'you' : 'provider',
-    operatorJurisdictions: union(people.operators.map(ownOrOperators)),
+    operatorJurisdictions: union((isYours ? ownPeople(people) : people.operators).map(ownOrOperators)),
     machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
     yourJurisdictions:
       isYours && yourJurisdictions.length === 0 ? jurisdictionsOf([OPERATOR]) : yourJurisdictions,
@@ -82,8 +82,13 @@ export async function simulateSetUp<S extends Sources>(
   const { people, aliases, hosts, machine } = await read(sources, account);
   const ownedBy = (owner: string) =>
     people.each('party').flatMap((fact) => (fact.owner === owner ? fact.party : []));
-  const withNewJurisdiction = [OPERATOR, OWNER, TENANT, ...aliases, ...ownedBy(TENANT), ...people.operators];
-  const isOfServer = ({ fact, about }: Declared) => fact === 'provider' && hosts.has(about.host ?? '');
+  const operators = setUp.runBy === 'you' ? ownPeople(people) : people.operators;
+  const ofOwner = ownedBy(TENANT).filter(
+    (party) => people.of(TENANT).includes(party) || !people.isSeparate(party),
+  );
+  const withNewJurisdiction = [OPERATOR, OWNER, TENANT, ...aliases, ...ofOwner, ...operators];
+  const isOfServer = ({ fact, about }: Declared) =>
+    fact === 'provider' && hosts.has(presentName(machine, about.host ?? ''));
   const others = sources.declared.filter((each) => !isOfServer(each));
   const hasPower = (name: string) =>
     others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'jurisdiction');
@@ -107,6 +112,10 @@ export async function simulateSetUp<S extends Sources>(
     supposedJurisdictions: setUp.yourJurisdictions,
   };
 }
+
+/** Returns the operator's people on a self-hosted server, which leaves out its contractors. */
+const ownPeople = (people: People): readonly string[] =>
+  people.operators.filter((party) => !people.isSeparate(party));
 
 type Item = { readonly fact: string } & Declared['about'];
 

@@ -7,7 +7,7 @@ import { HARDWARE_ASSUMPTION } from '@lockholm/custody-rules/server-vocabulary';
 import { isUndeclared } from '@lockholm/custody-rules/set-up-text';
 import { type Comparison, EXPORT_HOURS, toApiRating } from '../../evaluate/results.ts';
 import { SEIZED_WHILE_RUNNING } from '../notes/caveats.ts';
-import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
+import { KEY_HOST_ASSUMPTIONS, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
 const SIMULATED = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
@@ -17,7 +17,10 @@ const SIMULATED = [
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
 
-const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_ONLY_KEYS];
+const WITH_KEY_HOST = [
+  ...KEY_HOST_ASSUMPTIONS.map((clause) => `The answers assume that ${clause}.`),
+  PROTECTS_ONLY_KEYS,
+];
 
 const WITH_HARDWARE = `The answers about the hardware HSM assume that ${HARDWARE_ASSUMPTION}.`;
 

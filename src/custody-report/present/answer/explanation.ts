@@ -15,7 +15,7 @@ export interface Explanation {
   readonly question: Question;
   /** The result as it appears in the JSON report. */
   readonly cell: string;
-  /** The result in plain words. */
+  /** The result in plain words. Each of its caveats follows on a line of its own. */
   readonly answer: string;
   readonly inFull: readonly string[];
   readonly paths: readonly ExplainedPath[];
@@ -50,7 +50,7 @@ export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explana
       ...caveatsOf(level, found, circumstances, custodians),
       ...(isSafe(level) ? unsavedSecretsNotes(circumstances) : []),
       ...(limit ? [limit] : []),
-    ].join(' '),
+    ].join('\n'),
     inFull: cell.inFull,
     paths: hasPaths ? evaluated.paths.map(describePath) : [],
     ...(fromNextStart && hasPaths && { fromNextStart: fromNextStart.map(describePath) }),

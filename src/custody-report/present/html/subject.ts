@@ -15,7 +15,7 @@ import {
   toApiRating,
 } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
-import { askHint, shownAnswers } from '../report/overview.ts';
+import { askHint, otherNotes, shownAnswers } from '../report/overview.ts';
 import { aboutText, exposureLines, materialText, origins, received, shortName } from '../report/text.ts';
 import { type PathsBySubject, pathPictures } from './picture.ts';
 
@@ -37,7 +37,7 @@ export function subjectSection(
 ): Html {
   const [subject] = alike;
   if (subject === undefined) return html``;
-  const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
+  const more = [...(isAnswered ? [] : askHint(subject)), ...otherNotes(subject)];
   const about = html`<p class="soft">${aboutText(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
   const [picture = '', ...pictures] = pathPictures(subject, paths, names);
@@ -48,6 +48,7 @@ export function subjectSection(
       .map(({ title }) => title),
   ]);
   const body = html`${answersTable(shownAnswers(subject))}${limitNote}
+${list('Assumptions', subject.assumptions)}
 ${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
 ${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}

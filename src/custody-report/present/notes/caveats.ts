@@ -23,7 +23,7 @@ import {
   type Outcome,
 } from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
-import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
+import { KEEPS_WHAT_IT_READ, KEY_HOST_ASSUMPTIONS } from '../words/key-host.ts';
 import { noteText } from './collector-notes.ts';
 import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits, uncountedQuorumNotes } from './quorum-notes.ts';
@@ -68,7 +68,8 @@ export const caveatsOf = (
 export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly string[] =>
   level !== 'permanently' && (kind === 'stolen-server' || kind === DISK_ATTACKER)
     ? [
-        `${ASSUMES} the machine is off when it is taken, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
+        `${ASSUMES} the machine is off when it is taken. If it is running or asleep, ask about an attacker with root.`,
+        `${ASSUMES} you saved no secrets on the machine, such as in ~/.aws.`,
       ]
     : [];
 
@@ -115,16 +116,16 @@ export function premisesAssumptions(facts: readonly Fact[]): readonly string[] {
     const name = servers.includes(host) ? 'the server' : host === OWN_MACHINE ? 'the HSMs’ machine' : host;
     return { name, whose: owner === TENANT ? 'your' : 'the operator’s' };
   });
-  const clauses = Array.from(
+  const risk =
+    'A data centre that houses a machine can take its disks, and must be declared as its hosting provider.';
+  return Array.from(
     Map.groupBy(machines, ({ whose }) => whose),
     ([whose, same]) => {
       const names = [...new Set(same.map(({ name }) => name))];
-      return `${joinWords(names)} ${names.length > 1 ? 'stand' : 'stands'} on ${whose} own premises`;
+      const verb = names.length > 1 ? 'stand' : 'stands';
+      return `${ASSUMES} ${joinWords(names)} ${verb} on ${whose} own premises. ${risk}`;
     },
   );
-  const risk =
-    'A data centre that houses a machine can take its disks, and must be declared as its hosting provider.';
-  return clauses.length === 0 ? [] : [`${ASSUMES} ${joinWords(clauses, 'and that')}. ${risk}`];
 }
 
 /**
@@ -141,7 +142,9 @@ export function premisesCaveats({ level, actor, evaluation }: Outcome): readonly
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
 export const keyHostCaveats = (isThroughKeyHost: boolean): readonly string[] =>
-  isThroughKeyHost ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
+  isThroughKeyHost
+    ? [KEEPS_WHAT_IT_READ, ...KEY_HOST_ASSUMPTIONS.map((clause) => `${ASSUMES} ${clause}.`)]
+    : [];
 
 /**
  * Returns the maximum number of days by which notice of a legal order can be delayed. This maximum also
@@ -186,9 +189,8 @@ function subjectCaveats(collected: Circumstances): readonly string[] {
       (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
     ),
   };
-  const activeAssumptions = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
   return [
-    ...(activeAssumptions.length === 0 ? [] : [`${ASSUMES} ${joinWords(activeAssumptions, 'and that')}.`]),
+    ...Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? `${ASSUMES} ${words}.` : [])),
     ...readNotes.map(noteText),
   ];
 }

@@ -35,7 +35,7 @@ import {
   soleHolderAdvice,
 } from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
-import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
+import { KEY_HOST_ASSUMPTIONS, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 import { premisesAssumptions } from './caveats.ts';
 import { noteText } from './collector-notes.ts';
 import { deviceNotes } from './device-notes.ts';
@@ -49,8 +49,8 @@ export function subjectNotes(
 ): Pick<SubjectReport, 'notes' | 'assumptions'> {
   const notes = notesOf(found, circumstances);
   return {
-    notes: notes.map((note) => (typeof note === 'string' ? note : note.assumption)),
-    assumptions: notes.flatMap((note) => (typeof note === 'string' ? [] : note.assumption)),
+    notes: [...new Set(notes.map((note) => (typeof note === 'string' ? note : note.assumption)))],
+    assumptions: [...new Set(notes.flatMap((note) => (typeof note === 'string' ? [] : note.assumption)))],
   };
 }
 
@@ -85,9 +85,8 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
   ]),
   ...(collected.isOriginalWithImporter
     ? [
-        assumption(
-          `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
-        ),
+        assumption(`${ASSUMES} you imported the key, and nobody else has its original.`),
+        assumption(`${ASSUMES} the key was imported nowhere else.`),
       ]
     : []),
   ...collected.migrationNotes.map(noteText),
@@ -150,7 +149,8 @@ function keyHostNotes({ facts: { facts } }: Circumstances): readonly Note[] {
   const stored = factsOfKind(facts, 'stored');
   if (!stored.some(({ secret }) => secret === KEY_HOST_KEY)) return [];
   return [
-    assumption(`${ASSUMES} ${KEY_HOST_IS_SAFE} ${PROTECTS_ONLY_KEYS}`),
+    ...KEY_HOST_ASSUMPTIONS.map((clause) => assumption(`${ASSUMES} ${clause}.`)),
+    assumption(PROTECTS_ONLY_KEYS),
     ...(stored.some(({ place }) => place === BEFORE_KEY_HOST)
       ? [
           'The key host does not protect it: it has key material from a time when the server had the root key.',

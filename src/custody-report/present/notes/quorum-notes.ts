@@ -7,7 +7,13 @@ import { namesOf } from '@lockholm/custody-rules/party-names';
 import type { Circumstances, UncountedQuorum } from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 
-const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only its designated holder has the unlock code, and that nobody kept a copy of an earlier backup. That holder must have no password or access key, and none of these people may have access to the machines or backups. The server cannot check that.`;
+const QUORUM_ASSUMPTIONS = [
+  'each HSM administrator is a different person',
+  'only its designated holder has the unlock code',
+  'the holder of the unlock code has no password or access key',
+  'neither the HSM administrators nor that holder have access to the machines or backups',
+  'nobody kept a copy of an earlier backup',
+].map((clause) => `${ASSUMES} ${clause}.`);
 
 const QUORUM_LIMITS =
   'The quorum protects only keys that the HSMs generated as unreadable: a user can read a session key and then store it. ' +
@@ -19,7 +25,7 @@ export const quorumLimits = (collected: Circumstances): readonly string[] =>
 
 /** Returns the assumptions of an answer that counts a quorum. */
 export const quorumCaveats = ({ countedQuorums }: Circumstances): readonly string[] =>
-  countedQuorums.length > 0 ? [QUORUM_ASSUMPTION] : [];
+  countedQuorums.length > 0 ? QUORUM_ASSUMPTIONS : [];
 
 /** Returns the report's paragraphs about the quorum, and recommends a quorum if it would help. */
 export function quorumNotes(name: string, collected: Circumstances): readonly Note[] {

@@ -16,6 +16,7 @@ export const subjectSummary = (
   Kind: subject.kind,
   About: about,
   Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
+  Assumptions: subject.assumptions,
 });
 
 /** Returns the paragraphs that accompany the answers about one subject of a report. */

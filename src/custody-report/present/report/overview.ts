@@ -6,8 +6,9 @@
 
 import { partyGroupValues } from '@lockholm/base/aws/shapes/lockholm';
 import { quoteForShell } from '@lockholm/base/text/printable';
+import { labeledAssumptions } from '@lockholm/custody-rules/assumption-list';
 import { compareLevels, groupByAnswers, isSafe, worstLevel } from '@lockholm/custody-rules/levels';
-import { capitalize, MAX_NAMES, namesOf } from '@lockholm/custody-rules/party-names';
+import { capitalize, namesOf } from '@lockholm/custody-rules/party-names';
 import { type RatedParty, type Report, type SubjectReport, toApiRating } from '../../evaluate/results.ts';
 import { arrangementText, shortName } from './text.ts';
 
@@ -101,16 +102,16 @@ export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly st
   ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
 ];
 
-/**
- * Like `assumptionNotes`, but begins each assumption with the names of its subjects. It leaves them out if
- * the assumption concerns all of them, and they are too many to list.
- */
+/** Like `assumptionNotes`, but says which subjects each assumption concerns. */
 export const labeledAssumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] =>
-  assumptionNotes(subjects).map((note) => {
-    const concerned = subjects.filter(({ assumptions }) => assumptions.includes(note));
-    const isAboutAll = concerned.length === subjects.length && subjects.length > MAX_NAMES;
-    return isAboutAll ? note : `${namesOf(concerned.map(shortName))}: ${note}`;
-  });
+  labeledAssumptions(
+    subjects.map((subject) => [shortName(subject), subject.assumptions]),
+    namesOf,
+  );
+
+/** Returns the notes of a subject that are not assumptions. */
+export const otherNotes = ({ notes, assumptions }: SubjectReport): readonly string[] =>
+  notes.filter((note) => !assumptions.includes(note));
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
 export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [

@@ -7,7 +7,7 @@ import { capitalize, namesOf } from '@lockholm/custody-rules/party-names';
 import type { LineageReport, Report, SubjectReport } from '../../evaluate/results.ts';
 import { relevantAssumptions, topicText } from '../report/assumptions.ts';
 import { receivers } from '../report/footer.ts';
-import { groupIdentical } from '../report/overview.ts';
+import { groupIdentical, otherNotes } from '../report/overview.ts';
 import { exposureLines, materialText, origins, shortName } from '../report/text.ts';
 import { declarationText, nameText } from '../words/declarations.ts';
 import type { Client } from './client.ts';
@@ -19,10 +19,10 @@ export const detailsText = (report: Report, width: number, client: Client): read
     const [first] = same;
     if (first === undefined) return [];
     // The overview of several subjects has already stated their assumptions.
-    const notes = first.notes.filter((note) => !first.assumptions.includes(note));
+    const withoutAssumptions = { ...first, notes: otherNotes(first), assumptions: [] };
     const names = namesOf(same.map(shortName));
     return [
-      ...(report.subjects.length > 1 ? subjectText({ ...first, notes }, width, client, names) : []),
+      ...(report.subjects.length > 1 ? subjectText(withoutAssumptions, width, client, names) : []),
       ...same.flatMap((each) => historyText(each, width)),
     ];
   }),

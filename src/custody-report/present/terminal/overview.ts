@@ -1,6 +1,6 @@
 /** Formats the overview of a custody report that covers several subjects (keys, buckets and clusters). */
 
-import { paragraph, wrapText } from '@lockholm/base/text/text-layout';
+import { paragraph, section, wrapText } from '@lockholm/base/text/text-layout';
 import { type SubjectReport, toReader } from '../../evaluate/results.ts';
 import { labeledAssumptionNotes, overviewOf } from '../report/overview.ts';
 import { limitLines, mergedAnswerTable } from './answers.ts';
@@ -25,6 +25,10 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
     ...limitLines(shown, width),
     '',
     ...(subjects.some(({ kind }) => kind === 's3-root') ? [...paragraph(SSE_S3_NOTE, width), ''] : []),
-    ...labeledAssumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
+    ...section(
+      'Assumptions:',
+      labeledAssumptionNotes(subjects).map((note) => `- ${note}`),
+      width,
+    ),
   ];
 }

@@ -7,9 +7,14 @@ import type { ExplainCustodyResponse, Path } from '@lockholm/base/aws/shapes/loc
 import { joinWords, partyText } from '@lockholm/custody-rules/party-names';
 import { stepLines } from '../words/proof-steps.ts';
 
-/** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
-export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>
-  `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`;
+/**
+ * Returns the line that answers the question chosen with `--question`, followed by its caveats. `asked` is the
+ * question's label.
+ */
+export const questionLines = (
+  { Subject, Stopped, Answer }: ExplainCustodyResponse,
+  asked: string,
+): readonly string[] => `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`.split('\n');
 
 /**
  * Returns a block of lines for each access path. Paths that open only when the server next starts come last.

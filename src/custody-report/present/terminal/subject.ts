@@ -4,9 +4,9 @@
  */
 import { parseInstruction } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
-import { paragraph, wrapText } from '@lockholm/base/text/text-layout';
+import { wrapText } from '@lockholm/base/text/text-layout';
 import { type SubjectReport, toReader } from '../../evaluate/results.ts';
-import { askHint, shownAnswers } from '../report/overview.ts';
+import { askHint, otherNotes, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
 import { answerTable, limitLines } from './answers.ts';
 import type { Client } from './client.ts';
@@ -29,9 +29,22 @@ export const subjectText = (
     width,
     '  ',
   ),
-  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
+  ...askHint(subject).flatMap((hint) => noteText(hint, width, client)),
+  ...noteList('Assumptions', subject.assumptions, width, client),
+  ...noteList('Notes', otherNotes(subject), width, client),
   '',
 ];
+
+/** Returns a list with a title, or nothing if there are no notes. */
+const noteList = (
+  title: string,
+  notes: readonly string[],
+  width: number,
+  client: Client,
+): readonly string[] =>
+  notes.length === 0
+    ? []
+    : ['', `  ${title}:`, ...notes.flatMap((note) => noteText(`- ${note}`, width, client))];
 
 /**
  * Formats a note. If the note ends with a command, that command is not wrapped like prose. A line break
@@ -39,12 +52,12 @@ export const subjectText = (
  */
 function noteText(note: string, width: number, client: Client): readonly string[] {
   const step = parseInstruction(note);
-  if (step.command === '') return paragraph(note, width, '  ');
+  if (step.command === '') return wrapText(note, width, '  ');
   const command = `    ${printable(client.completeCommand(step.command))}`;
   const last = command.lastIndexOf(' ');
   const isSplit = command.length > width && !command.includes("'");
   return [
-    ...paragraph(step.instruction, width, '  '),
+    ...wrapText(step.instruction, width, '  '),
     ...(isSplit ? [`${command.slice(0, last)} \\`, `   ${command.slice(last)}`] : [command]),
   ];
 }

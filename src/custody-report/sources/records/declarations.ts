@@ -48,6 +48,8 @@ export interface Declaration {
   /** Where the server ran, and as which user of the operating system. */
   readonly host: string;
   readonly user: string;
+  /** The result of `hostIdentity` on a single server. It is absent in some stored rows. */
+  readonly identity?: string;
 }
 
 export interface DeclaredSince extends Declaration {
@@ -92,11 +94,11 @@ export const declarationsIn = (rows: Rows): Promise<readonly DeclaredSince[]> =>
 export async function changedDeclaration(
   rows: Rows,
   now: number,
-  { facts, host, user, issuers = [] }: Declaration,
+  { facts, host, user, identity, issuers = [] }: Declaration,
   event: string,
 ): Promise<RowsChange | undefined> {
   const last = (await declarationsIn(rows)).at(-1);
-  const value = { facts, host, user, ...(issuers.length > 0 && { issuers }) };
+  const value = { facts, host, user, ...(identity && { identity }), ...(issuers.length > 0 && { issuers }) };
   if (last !== undefined) {
     const { from: _from, event: _event, ...before } = last;
     if (isDeepStrictEqual(before, value)) return undefined;

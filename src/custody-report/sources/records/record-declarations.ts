@@ -12,6 +12,7 @@ import { joinChanges } from '@lockholm/platform/database/table';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '@lockholm/platform/service/server-event';
 import type { Settings } from '@lockholm/settings/settings';
 import { changedDeclaration, suppliedIssuersOf } from './declarations.ts';
+import { hostIdentity } from './host-identity.ts';
 
 /**
  * Stores and logs the declared facts, the suppliers of the identity providers' keys, and the server's host
@@ -22,11 +23,13 @@ import { changedDeclaration, suppliedIssuersOf } from './declarations.ts';
  */
 export async function recordDeclarations(
   parts: EventParts & { readonly rows: Rows },
-  { facts, webIdentityKeys }: Pick<Settings, 'facts' | 'webIdentityKeys'>,
+  { data, facts, webIdentityKeys }: Pick<Settings, 'data' | 'facts' | 'webIdentityKeys'>,
   sharedWhile?: RowsChange,
 ): Promise<void> {
   const { rows, clock } = parts;
-  const machine = sharedWhile ? { host: THIS, user: '' } : { host: hostname(), user: processUser() };
+  const machine = sharedWhile
+    ? { host: THIS, user: '' }
+    : { host: hostname(), user: processUser(), identity: await hostIdentity(data) };
   const declaration = { facts, issuers: suppliedIssuersOf(webIdentityKeys), ...machine };
   const event = encodeServerEvent(parts, DECLARATIONS_CHANGED, { facts: facts.length });
   const change = await changedDeclaration(rows, clock.now(), declaration, event.id);

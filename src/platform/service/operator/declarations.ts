@@ -119,6 +119,7 @@ export const declarations = {
   ListAccessKeys: { reveals: 'inventory', writes: 'nothing' },
   MarkHsmHostLost: { reveals: 'inventory', writes: 'safeguards', action: 'restore' },
   ListAccounts: { reveals: 'inventory', writes: 'nothing' },
+  ListEarlierHostNames: { reveals: 'server', writes: 'nothing' },
   ListAllOrders: { reveals: 'released', writes: 'nothing' },
   ListBackups: { reveals: 'server', writes: 'nothing' },
   ListHsmClusters: { reveals: 'inventory', writes: 'nothing' },

@@ -162,6 +162,7 @@ const custodySubject = structure({
   Kind: doc(text, 'Such as key, bucket or volume.'),
   About: doc(text, 'Its kind of key and its state, in words.'),
   Readers: doc(listOf(reader), 'The main parties.'),
+  Assumptions: doc(listOf(text), 'What the answers about this subject assume.'),
 });
 export type CustodySubject = ValueOf<typeof custodySubject>;
 
