@@ -20,8 +20,11 @@ import { after, before, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { readRecoveryKey } from '../../../src/cli/hsm-client/recovery-key.ts';
+import { readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
-import { reservePorts } from '../../support/free-address.ts';
+import { freeAddress, reservePorts } from '../../support/free-address.ts';
+import { spawnHsmMachine } from '../../support/hsm-machine.ts';
 import { waitFor } from '../../support/polling.ts';
 import { printedCommand, runPrinted } from '../../support/printed-commands.ts';
 import { requireNamespaces } from '../../support/programs.ts';
@@ -71,7 +74,7 @@ before(async () => {
   execFileSync('mkfs.ext4', ['-q', at('disk.img')]);
   connectDisk();
   await run(
-    'lockholm init --folder machine/server --backup backup --recovery-folder disk/safe --account 111122223333 ' +
+    'lockholm init --folder machine/server --backup backup --recovery-folder disk/safe --account 111122223333 --hsm-allow-list 127.0.0.1 ' +
       `--jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} --admin-listen 127.0.0.1:0 --console-listen off`,
     home,
   );
@@ -80,6 +83,7 @@ before(async () => {
   const credentials = readFileSync(at('disk/safe/credentials'), 'utf8');
   writeFileSync(at('machine/credentials'), credentials.replaceAll('disk/safe', 'machine'), { mode: 0o600 });
   await start();
+  await run('lockholm account create --name shop --out shop.join && lockholm login shop.join', tenant);
 });
 after(async () => {
   await stop();
@@ -125,7 +129,6 @@ test('nothing is created unless the recovery folder has a disk of its own, and i
 });
 
 test('a tenant’s secrets go neither to the operator’s folder nor, by default, to the server', async () => {
-  await run('lockholm account create --name shop --out shop.join && lockholm login shop.join', tenant);
   await assertAsksForFolder(tenant, /lost with/);
   await assertAsksForFolder(tenant, /operator’s recovery folder/, '--secrets disk/safe');
   // This user can see no configuration of the server.
@@ -161,6 +164,31 @@ test('by default the secrets go to the recovery folder, where the custody report
   await run('lockholm key create papers --key-store vault', company);
   const report = await run('lockholm custody report alias/papers', company);
   assert.match(report.replace(/\s+/g, ' '), /an unlock code and a password, saved on the machine/i);
+});
+
+test('a tenant’s HSM host uses its own recovery folder, and its doctor reports secrets that stay on it', async (t) => {
+  const host = { ...tenant, HOME: at('host') };
+  mkdirSync(host.HOME);
+  const flags = `--provider nobody --listen ${await freeAddress()} --recovery-folder disk/tenant`;
+  const printed = await run(`lockholm init --as tenant-hsm-host --profile shop ${flags}`, host);
+  const folder = at('host/lockholm-hsms');
+  const machine = await spawnHsmMachine(['serve', '--config', join(folder, 'lockholm.yaml')], folder, host);
+  t.after(() => machine.stop());
+  const doctor = async () => (await runPrinted('lockholm doctor', { cwd, env: host })).output;
+  const recoveryKeysIn = (name: string) =>
+    globSync(`${name}/cluster-*.txt`, { cwd }).map((file) => readSecretsFile(at(file))?.recoveryKey);
+  const { identity } = await readRecoveryKey(at('disk/tenant/recovery-key.txt'));
+
+  await run(printedCommand(printed, 'key-store create'), host);
+  assert.deepEqual(recoveryKeysIn('disk/tenant'), [identity]);
+  assert.doesNotMatch(await doctor(), /only known copy/);
+
+  await run('lockholm key-store create second --secrets host/secrets', host);
+  assert.deepEqual(recoveryKeysIn('host/secrets'), [identity]);
+  assert.match(await doctor(), /only known copy/);
+
+  rmSync(at('disk/tenant'), { recursive: true });
+  assert.match(await run('lockholm key-store create third', host, 2), /not connected.*--secrets/s);
 });
 
 test('the recovery folder and the backup alone bring back an object, with the printed commands', async () => {
