@@ -7,8 +7,7 @@
  * test/cli/profile-cases.ts has the cases that are compared with botocore.
  */
 
-import { messageOf } from '@lockholm/base/errors';
-import { readPemFile } from '@lockholm/base/files/text-file';
+import { readPemFile, TextFileError } from '@lockholm/base/files/text-file';
 import { ProfileError } from './errors.ts';
 import { type Environment, type Profiles, type Section, settingsOf } from './files.ts';
 import { type CredentialSource, findSource } from './source.ts';
@@ -137,11 +136,12 @@ export function readCaBundle(path: string, profile: string): string {
   try {
     return readPemFile(path);
   } catch (error) {
-    const reason = (error as NodeJS.ErrnoException).code ?? messageOf(error);
+    if (error instanceof TextFileError) throw new ProfileError('Invalid', profile, error.message);
+    const { code } = error as NodeJS.ErrnoException;
     throw new ProfileError(
       'Invalid',
       profile,
-      `The CA bundle ${path} cannot be read (${reason}): check AWS_CA_BUNDLE and ca_bundle.`,
+      `The CA bundle ${path} cannot be read (${code}): check AWS_CA_BUNDLE and ca_bundle.`,
     );
   }
 }

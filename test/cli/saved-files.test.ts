@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readProfiles, settingsOf } from '../../src/aws-profiles/files.ts';
+import { readCaBundle as readProfileCa } from '../../src/aws-profiles/resolve.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { createIdentity } from '../../src/base/crypto/age.ts';
 import { distinguishedName, issueCertificate } from '../../src/base/crypto/certificates.ts';
@@ -156,6 +157,11 @@ const kinds: Readonly<Record<string, Kind>> = {
     word: 'BEGIN',
     refused: ['letter case'],
     read: (path) => certificatesIn(readCaBundle(path)).map(({ fingerprint }) => fingerprint),
+  },
+  'CA bundle of a profile': {
+    sample: `Köln\n${CERTIFICATE}`,
+    refused: [],
+    read: (path) => certificatesIn(readProfileCa(path, 'default')).map(({ fingerprint }) => fingerprint),
   },
   'private key to import': {
     sample: KEY,
