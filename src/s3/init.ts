@@ -147,7 +147,7 @@ async function applyPolicy(place: string, { policy }: InitBucket, calls: InitCal
     await send(calls, 'PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy))).catch(rethrowWithDetail);
 }
 
-/** S3 names the invalid part of a policy only in an element of its response, which no client receives here. */
+/** Adds the invalid part of a policy to the message. S3 names it only in the element Detail. */
 function rethrowWithDetail(error: unknown): never {
   if (!(error instanceof RestXmlError) || error.facts.elements?.Detail === undefined) throw error;
   throw new RestXmlError(error.status, error.code, `${error.message}: ${error.facts.elements.Detail}`);

@@ -1,15 +1,11 @@
 /** EC2's calls for volumes and snapshots as a stock client sees them, and their use of KMS. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { promisify } from 'node:util';
 import { filesIn } from '../backup/site.ts';
-import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
+import { policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
-import { ebsClient } from '../support/ebs.ts';
-import { NbdClient } from '../support/nbd-client.ts';
 import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
@@ -223,80 +219,6 @@ test('encryption by default and its key apply to one account in one Region', asy
   assert.equal(await keyOfNew(), undefined);
   await ec2('EnableEbsEncryptionByDefault', {}, as);
   assert.equal(await keyOfNew(), managed);
-});
-
-test('in a new account, a user without permissions on KMS stores no plaintext in a volume or snapshot', async () => {
-  const { AccessKey } = await site.operator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
-    'CreateAccount',
-    { AccountId: '444455556666' },
-  );
-  const credentials = { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
-  const iam = async (name: string, input: object = {}) =>
-    succeeded(await site.call(`iam:${name}`, { UserName: 'ordinary', ...input }, { credentials }));
-  const Action = ['ec2:*', 'ebs:*', 'lockholm:GetVolumeConnection'];
-  await iam('CreateUser');
-  await iam('PutUserPolicy', {
-    PolicyName: 'volumes',
-    PolicyDocument: policyOf({ Effect: 'Allow', Action, Resource: '*' }),
-  });
-  const user = { credentials: credentialsIn(await iam('CreateAccessKey')) };
-  const text = 'written with default settings';
-
-  // The first calls also create the key aws/ebs, and store the Region's defaults.
-  const [VolumeId = ''] = await Promise.all(
-    [1, 2, 3].map(async () => element(await site.ec2('CreateVolume', empty, user), 'volumeId')),
-  );
-  await site.ec2('AttachVolume', { VolumeId, ...place }, user);
-  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId }, user)));
-  const psk = Buffer.from(given.PreSharedKey, 'hex');
-  using nbd = await NbdClient.open({ port: given.Port, identity: given.Identity, psk }, VolumeId);
-  await nbd.write(0, Buffer.from(text));
-  const SnapshotId = await completed('CreateSnapshot', { VolumeId }, user.credentials);
-  await create({ SnapshotId }, user.credentials);
-  const ebs = ebsClient(site.s3, user);
-  const uploaded = await ebs.upload({ 0: text });
-  for (const id of [SnapshotId, uploaded]) assert.deepEqual(await ebs.read(id), { 0: 'writ' });
-
-  await site.operator('PruneBackup');
-  for (const folder of [site.server().volumes, site.path('repo')])
-    for (const [name, content] of await filesIn(folder)) assert.ok(!content.includes(text), name);
-});
-
-test('doctor names the accounts with unencrypted data, and its commands encrypt that data', async () => {
-  const as = { ...other, region: 'sa-east-1' };
-  const notes = async () => {
-    const { stdout } = await lockholm(['doctor', '--json', '--data', site.server().data]);
-    const all: readonly Record<'Check' | 'Level' | 'Detail' | 'Command', string>[] =
-      JSON.parse(stdout).Findings;
-    return all.filter(
-      ({ Check, Detail }) => Check === 'volumes' && Detail.includes(`${OTHER} in ${as.region}`),
-    );
-  };
-  await create({}, as);
-  assert.deepEqual(await notes(), []);
-  await ec2('DisableEbsEncryptionByDefault', {}, as);
-  const VolumeId = await create({}, as);
-  const SnapshotId = await completed('CreateSnapshot', { VolumeId }, as);
-  const found = await notes();
-  assert.deepEqual(
-    found.map(({ Level }) => Level),
-    ['note', 'note', 'note'],
-  );
-
-  const values = { REGION: as.region, ZONE: `${as.region}a`, VOLUME: VolumeId, SNAPSHOT: SnapshotId };
-  let script = found.map(({ Command }) => Command).join('\n');
-  for (const [name, value] of Object.entries(values)) script = script.replaceAll(name, value);
-  const keys = { AWS_ACCESS_KEY_ID: other.accessKeyId, AWS_SECRET_ACCESS_KEY: other.secretAccessKey };
-  await promisify(execFile)('sh', ['-ec', script], { env: { ...clientEnvironment(site.server()), ...keys } });
-  assert.equal((await notes()).length, 2);
-
-  const having = (encrypted: boolean) => ({ Filters: [{ Name: 'encrypted', Values: [String(encrypted)] }] });
-  assert.equal((await ec2('DescribeVolumes', having(true), as)).Volumes.length, 2);
-  assert.equal((await ec2('DescribeSnapshots', having(true), as)).Snapshots.length, 1);
-  await ec2('DeleteVolume', { VolumeId }, as);
-  for (const { SnapshotId } of (await ec2('DescribeSnapshots', having(false), as)).Snapshots)
-    await ec2('DeleteSnapshot', { SnapshotId }, as);
-  assert.deepEqual(await notes(), []);
 });
 
 test('descendants share the data key under the same KMS key, and get a new one under another', async () => {

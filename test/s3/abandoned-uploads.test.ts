@@ -17,7 +17,7 @@ import { partRowId, uploadRowId } from '../../src/s3/model/multipart/uploads.ts'
 import { StorageReclaimer } from '../../src/s3/model/storage/storage-reclaimer.ts';
 import { openDeletionGuard } from '../support/deletion-guard.ts';
 import { startKms } from '../support/kms.ts';
-import { overwriteRow } from '../support/rows.ts';
+import { damageRow, overwriteRow } from '../support/rows.ts';
 
 test('uploads that got no part for the configured time are removed with their part files', async (t) => {
   const { store, rows, folder, clock, stop } = await startKms();
@@ -81,4 +81,11 @@ test('uploads that got no part for the configured time are removed with their pa
   assert.deepEqual(await look(7, async () => true), new Set(slow));
   clock.time += 1;
   assert.deepEqual(await look(7, async () => true), new Set());
+
+  // A damaged part may be the newest.
+  const unknown = await begin('unknown');
+  const [part = assert.fail()] = await rows.scan(partTable, '', { limit: 1 });
+  await damageRow({ store, rows }, partTable.name, part.id);
+  clock.time += 7 * DAY_MS;
+  assert.deepEqual(await look(7, async () => true), new Set(unknown));
 });

@@ -136,3 +136,19 @@ test('the principal {"*": ["*"]}, which Terragrunt sends, is "*" for a Deny and 
     assert.equal((await s3('GET', '/wildcard?policy')).text, policy('Deny', '*'));
   }
 });
+
+test('a bucket policy names only actions that exist, whether or not they are implemented', async () => {
+  await s3('PUT', '/typo');
+  const deny = (members: object) => {
+    const Statement = { Effect: 'Deny', Principal: '*', Resource: 'arn:aws:s3:::typo/*', ...members };
+    return s3('PUT', '/typo?policy', { body: JSON.stringify({ Statement }) });
+  };
+  for (const action of ['s3:DeleteObjects', 's3:HeadObject', 's3:DeleteObjects*', 's3:GetObject?'])
+    for (const members of [{ Action: ['s3:PutObject', action] }, { NotAction: action }]) {
+      const { status, code, text } = await deny(members);
+      assert.deepEqual([status, code], [400, 'MalformedPolicy'], action);
+      assert.ok(text.includes(`>Policy has invalid action</Message><Detail>${action}<`), text);
+    }
+  const Action = ['S3:deleteOBJECT', 's3:ReplicateObject', 's3:RekeyObjects', 's3:*Torrent', 's3:GetObjec?'];
+  assert.equal((await deny({ Action })).status, 204);
+});

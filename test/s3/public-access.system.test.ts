@@ -130,26 +130,6 @@ describe('a bucket policy', () => {
       );
   });
 
-  test('names only actions that exist, whether or not they are implemented', async () => {
-    const denying = (members: object) =>
-      document(statement('shared', { Effect: 'Deny', Principal: '*', Action: undefined, ...members }));
-    for (const action of ['s3:DeleteObjects', 's3:HeadObject', 's3:DeleteObjects*', 's3:GetObject?'])
-      for (const members of [{ Action: ['s3:PutObject', action] }, { NotAction: action }]) {
-        const { status, code, text } = await s3('PUT', '/shared?policy', denying(members));
-        assert.deepEqual([status, code], [400, 'MalformedPolicy'], action);
-        assert.ok(text.includes(`>Policy has invalid action</Message><Detail>${action}<`), text);
-      }
-    const Action = [
-      'S3:deleteOBJECT',
-      's3:ReplicateObject',
-      's3:RekeyObjects',
-      's3:*Torrent',
-      's3:GetObjec?',
-    ];
-    assert.equal((await s3('PUT', '/shared?policy', denying({ Action }))).status, 204);
-    assert.equal((await s3('DELETE', '/shared?policy')).status, 204);
-  });
-
   test('is public as AWS defines it, and then needs BlockPublicPolicy to be off', async () => {
     const status = async (): Promise<string | undefined> =>
       /<IsPublic>([a-z]+)</.exec((await s3('GET', '/settings?policyStatus')).text)?.[1];

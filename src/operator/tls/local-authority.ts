@@ -96,7 +96,7 @@ async function writeAuthority(data: string, key: KeyObject): Promise<void> {
   await replaceFileDurably(authorityPath(data), selfSigned(NAME, key), 0o644);
 }
 
-/** Returns the certificate of a CA whose key is discarded. A client that trusts only this CA trusts no server. */
+/** Returns the certificate of a new CA whose key is discarded, so that it can never sign for a server. */
 export const newUnusedAuthority = (): string => selfSigned('Lockholm unused CA', newKey());
 
 function selfSigned(CN: string, key: KeyObject): string {

@@ -5,8 +5,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
+import type { Finding } from '../../../src/cli/doctor/check.ts';
 import { filesIn } from '../../backup/site.ts';
+import { credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { blockOf, ebsClient, putInput } from '../../support/ebs.ts';
+import { NbdClient } from '../../support/nbd-client.ts';
 import { needsOneServer } from '../../support/one-server.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { eventBytes } from '../../system/chaos/files.ts';
@@ -161,4 +165,81 @@ test('encryption by default applies to uploads', async () => {
   await site.ec2('EnableEbsEncryptionByDefault', {});
   assert.equal((await start()).SseType, 'sse-kms');
   await assert.rejects(start({ ParentSnapshotId }), /not encrypted/);
+});
+
+test('in a new account, a user without permissions on KMS stores no plaintext in a volume or snapshot', async () => {
+  const { AccessKey } = await site.operator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
+    'CreateAccount',
+    { AccountId: '444455556666' },
+  );
+  const credentials = { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
+  const iam = async (name: string, input: object = {}) =>
+    succeeded(await site.call(`iam:${name}`, { UserName: 'ordinary', ...input }, { credentials }));
+  const Action = ['ec2:*', 'ebs:*', 'lockholm:GetVolumeConnection'];
+  await iam('CreateUser');
+  await iam('PutUserPolicy', {
+    PolicyName: 'volumes',
+    PolicyDocument: policyOf({ Effect: 'Allow', Action, Resource: '*' }),
+  });
+  const user = { credentials: credentialsIn(await iam('CreateAccessKey')) };
+  const zone = { AvailabilityZone: 'us-east-1a' };
+  const text = 'written with default settings';
+
+  // The first calls also create the key aws/ebs, and store the Region's defaults.
+  const [VolumeId = ''] = await Promise.all(
+    [1, 2, 3].map(async () =>
+      element(await site.ec2('CreateVolume', { ...zone, Size: 1 }, user), 'volumeId'),
+    ),
+  );
+  await site.ec2('AttachVolume', { VolumeId, InstanceId: 'i-00000001', Device: '/dev/sdf' }, user);
+  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId }, user)));
+  const psk = Buffer.from(given.PreSharedKey, 'hex');
+  using nbd = await NbdClient.open({ port: given.Port, identity: given.Identity, psk }, VolumeId);
+  await nbd.write(0, Buffer.from(text));
+  const SnapshotId = element(await site.ec2('CreateSnapshot', { VolumeId }, user), 'snapshotId');
+  await site.ec2('CreateVolume', { ...zone, SnapshotId }, user);
+  const direct = ebsClient(site.s3, user);
+  const uploaded = await direct.upload({ 0: text });
+  for (const id of [SnapshotId, uploaded]) assert.deepEqual(await direct.read(id), { 0: 'writ' });
+
+  await site.operator('PruneBackup');
+  for (const folder of [site.server().volumes, site.path('repo')])
+    for (const [name, content] of await filesIn(folder)) assert.ok(!content.includes(text), name);
+});
+
+test('doctor names the accounts with unencrypted data, and its commands encrypt that data', async () => {
+  const [REGION, ZONE] = ['sa-east-1', 'sa-east-1a'];
+  const ec2 = (name: string, input: object = {}) => site.ec2(name, input, { region: REGION });
+  const create = async () =>
+    element(await ec2('CreateVolume', { AvailabilityZone: ZONE, Size: 1 }), 'volumeId');
+  const listed = async (kind: 'Volume' | 'Snapshot', isEncrypted: boolean) => {
+    const text = await ec2(`Describe${kind}s`, {
+      Filters: [{ Name: 'encrypted', Values: [`${isEncrypted}`] }],
+    });
+    return text.match(kind === 'Volume' ? /(?<=<volumeId>)[^<]+/g : /(?<=<snapshotId>)[^<]+/g) ?? [];
+  };
+  const notes = async () => {
+    const { stdout } = await lockholm(['doctor', '--json', '--data', site.server().data]);
+    const all: readonly Finding[] = JSON.parse(stdout).Findings;
+    return all.filter(
+      ({ Level, Detail }) => Level === 'note' && Detail?.includes(`000000000000 in ${REGION}`),
+    );
+  };
+  await create();
+  assert.deepEqual(await notes(), []);
+  await ec2('DisableEbsEncryptionByDefault');
+  const VOLUME = await create();
+  const SNAPSHOT = element(await ec2('CreateSnapshot', { VolumeId: VOLUME }), 'snapshotId');
+
+  let script = (await notes()).map(({ Command }) => Command).join('\n');
+  for (const [name, value] of Object.entries({ REGION, ZONE, VOLUME, SNAPSHOT }))
+    script = script.replaceAll(name, value);
+  await promisify(execFile)('sh', ['-ec', script], { env: clientEnvironment(site.server()) });
+  assert.equal((await listed('Volume', true)).length, 2);
+  assert.equal((await listed('Snapshot', true)).length, 1);
+  assert.equal((await notes()).length, 2, 'the originals still exist');
+
+  await ec2('DeleteVolume', { VolumeId: VOLUME });
+  for (const SnapshotId of await listed('Snapshot', false)) await ec2('DeleteSnapshot', { SnapshotId });
+  assert.deepEqual(await notes(), []);
 });

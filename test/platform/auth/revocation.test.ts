@@ -6,6 +6,7 @@ import type { Call, Caller, SessionClaims } from '../../../src/base/aws/call.ts'
 import { accessKeyTable, callerOf } from '../../../src/platform/auth/access-keys.ts';
 import { accountTable } from '../../../src/platform/auth/accounts.ts';
 import { consoleKeyTable } from '../../../src/platform/auth/console-sessions.ts';
+import { deletionRecords } from '../../../src/platform/auth/deleted-access-keys.ts';
 import { personId, personTable } from '../../../src/platform/auth/people.ts';
 import { checkCredential } from '../../../src/platform/auth/revocation.ts';
 import { sessionCaller } from '../../../src/platform/auth/session.ts';
@@ -94,6 +95,13 @@ test('with --dev, only a root access key may lack its row', async () => {
   const caller = { ...root(ACCOUNT), accessKeyId: 'test' };
   await check(caller, { isDev: true });
   await assert.rejects(check({ ...caller, type: 'IAMUser' }, { isDev: true }), {
+    code: 'UnrecognizedClientException',
+  });
+});
+
+test('with --dev, a root access key that was deleted during a call cannot commit', async () => {
+  await rows.commit(await deletionRecords(rows, ['deleted']));
+  await assert.rejects(check({ ...root(ACCOUNT), accessKeyId: 'deleted' }, { isDev: true }), {
     code: 'UnrecognizedClientException',
   });
 });

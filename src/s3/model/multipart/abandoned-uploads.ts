@@ -27,7 +27,7 @@ export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<Dro
   readonly days: number;
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
-  /** Commits the removal of an upload together with its audit event. `since` is the time of its last activity. */
+  /** Commits the removal of an upload with its audit event. `since` is the time of its last activity. */
   readonly commit: (
     upload: StoredUpload,
     bucket: StoredBucket,
