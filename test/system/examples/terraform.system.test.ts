@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path';
 import { after, suite, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { s3Caller } from '../../s3/s3-raw.ts';
-import { succeeded } from '../../support/any-service.ts';
+import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { waitFor } from '../../support/polling.ts';
@@ -91,8 +91,8 @@ suite('Terraform', { concurrency: true }, () => {
   test('a volume is created, attached, grown and destroyed', async () => {
     const terraform = prepare('examples/terraform/volume');
     assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
-    const state = await terraform('state', 'pull');
-    assert.deepEqual(new Set(state.match(/"encrypted": \w+/g)), new Set(['"encrypted": true']));
+    const volumes = succeeded(await anyCaller(server)('ec2:DescribeVolumes', {}));
+    assert.deepEqual(volumes.match(/(?<=<encrypted>)\w+/g), ['true', 'true']);
     assert.match(
       await terraform('apply', '-auto-approve', '-var=size=20'),
       /0 added, 1 changed, 0 destroyed/,
