@@ -2,6 +2,7 @@
 
 import type * as model from '@lockholm/base/aws/shapes/ec2';
 import { ServiceError } from '@lockholm/base/errors';
+import type { CallerPermissions } from '@lockholm/platform/auth/permissions';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { Platform } from '@lockholm/platform/service/platform';
 import { rethrowForClient } from './errors.ts';
@@ -9,6 +10,8 @@ import type { Attachments } from './lifecycle/attachments.ts';
 
 export interface Ec2 extends Platform {
   readonly attachments: Attachments;
+  /** The policies of users and roles, for checks that have no request to authorize. */
+  readonly permissions: CallerPermissions;
 }
 
 const define = operationsOf<typeof model, Ec2>();

@@ -5,6 +5,7 @@
 
 import * as model from '@lockholm/base/aws/shapes/ec2';
 import { ec2Query } from '@lockholm/platform/api/aws-query/ec2';
+import { CallerPermissions } from '@lockholm/platform/auth/permissions';
 import { defineService } from '@lockholm/platform/service/definition';
 import type { ApiOf } from '@lockholm/platform/service/operator/api';
 import type { Platform } from '@lockholm/platform/service/platform';
@@ -12,6 +13,7 @@ import type { Ec2 } from './dependencies.ts';
 import { unsupported } from './errors.ts';
 import { Attachments } from './lifecycle/attachments.ts';
 import { imagesAndGrantsOf, scheduleRemoval } from './lifecycle/cleanup.ts';
+import { HolderChecks } from './lifecycle/holder-checks.ts';
 import { volumeJobs } from './lifecycle/jobs.ts';
 import { effects } from './model/access-by-action.ts';
 import { startExchange } from './model/disk-usage.ts';
@@ -37,7 +39,9 @@ async function start(platform: Platform): Promise<Ec2> {
   platform.backup.watchSuspensions(() => void attachments.reconcile());
   platform.whileLeading((term) => attachments.lead(term));
   startExchange(platform);
-  return { ...platform, attachments };
+  const ec2 = { ...platform, attachments, permissions: new CallerPermissions(platform.rows) };
+  platform.whileLeading((term) => new HolderChecks(ec2).lead(term));
+  return ec2;
 }
 
 const operatorOperations = (ec2: Ec2) => [findUnencryptedVolumes(ec2)];
@@ -111,12 +115,13 @@ export {
   registeredVolumeHosts,
   replaceHost,
 } from './model/host-record.ts';
-export { holdersOf } from './model/key-holders.ts';
+export { holdersOf, suspendedHoldersOf, untiedHoldersOf } from './model/key-holders.ts';
 export { recordRead, UNKNOWN_POOL } from './model/provenance.ts';
 export {
   backedUpPoolTable,
   defaultsTable,
   GIB,
+  type KeyHolder,
   keysOfImage,
   type Provenance,
   type SnapshotRecord,

@@ -42,7 +42,7 @@ const operatorOperations = (parts: StartedSeal) => [
   ...sealOperations(parts),
   describeDomain(parts),
   rotateDomainKey(parts),
-  revokeSessions(parts.domain),
+  revokeSessions(parts),
 ];
 
 declare module '@lockholm/platform/service/operator/api' {

@@ -17,6 +17,7 @@ import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
+import { shiftedClock } from '../support/shifted-clock.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 import { setUp, usualParts } from './fixture.ts';
 import { filesIn, startSite } from './site.ts';
@@ -36,16 +37,6 @@ after(async () => {
   await site[Symbol.asyncDispose]();
 });
 
-/** A preloaded script. The API process does not inherit the environment, so the script passes itself on. */
-const NINE_DAYS_AHEAD = `
-  const { now } = Date;
-  Date.now = () => now() + ${9 * DAY_MS};
-  const { prototype } = require('node:child_process').ChildProcess;
-  const { spawn } = prototype;
-  prototype.spawn = function (options) {
-    if (options.args.join().includes('server/api-process/main')) options.envPairs.push('NODE_OPTIONS=' + process.env.NODE_OPTIONS);
-    return spawn.call(this, options);
-  };`;
 const IAM = 'arn:aws:iam::000000000000';
 const Plaintext = 'a2VwdA==';
 const iam = async (name: string, input: object) => succeeded(await call(`iam:${name}`, input));
@@ -228,10 +219,9 @@ test('a restore nine days later keeps the TLS authority and the journal, and sti
   const key = await readFile(path('data/tls/ca.key'), 'utf8');
   const certificate = await readFile(path('data/tls/ca.pem'), 'utf8');
   assert.ok(![...(await filesIn(path('repo'))).values()].join().includes(key.split('\n')[1] ?? ''));
-  await writeFile(path('clock.cjs'), NINE_DAYS_AHEAD);
   const later = {
     args: ['--tls', 'auto', '--audit-retention-days', '1'],
-    env: { NODE_OPTIONS: `--require ${path('clock.cjs')}` },
+    env: shiftedClock(path('clock.cjs'), 9 * DAY_MS),
   };
   const isRetained = async () => {
     // Retention runs when a segment is closed, and waits for the tree.

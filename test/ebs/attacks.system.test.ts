@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { SaxesParser } from 'saxes';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { listDisks } from '../../src/ebs/index.ts';
-import { presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
+import { FIRST_KEY_NUMBER, presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { credentialsIn, element, policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -170,7 +170,6 @@ test('a revoked key stays ended after a restart, and other holders keep theirs',
   using ended = await NbdClient.open(leavers);
   const access = async () =>
     JSON.stringify(await site.operator('ListAccess', { Action: 'ec2:AttachVolume', Subject: VolumeId }));
-  await site.call('iam:DeleteUserPolicy', { UserName: 'leaver', PolicyName: 'all' });
   assert.match(await access(), /leaver/);
   await refused('lockholm:RevokeVolumeConnection', { VolumeId, Principal }, await denied('lockholm:Revoke*'));
   const { credentials = assert.fail() } = await site.newUser('revoker');
@@ -178,6 +177,7 @@ test('a revoked key stays ended after a restart, and other holders keep theirs',
   assert.equal(revoked.code, 0, revoked.stderr);
   await assert.rejects(ended.read(0, 1), /closed/);
   await kept.read(0, 1);
+  await site.call('iam:DeleteUserPolicy', { UserName: 'leaver', PolicyName: 'all' });
   assert.doesNotMatch(await access(), /leaver/);
   assert.match(await outcome('lockholm:RevokeVolumeConnection', { VolumeId, Principal }), /NotFound/);
   await site.use('data');
@@ -228,7 +228,10 @@ test(
     await site.use('data');
     using rows = openUnverifiedRows(databasePath(site.path('data')));
     const stored = (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment ?? assert.fail();
-    assert.notDeepEqual(presharedKeyOf(Buffer.from(stored.salt, 'base64'), stored, 0), given.psk);
+    assert.notDeepEqual(
+      presharedKeyOf(Buffer.from(stored.salt, 'base64'), stored, FIRST_KEY_NUMBER),
+      given.psk,
+    );
     assert.deepEqual((await connection(VolumeId)).psk, given.psk);
   },
 );

@@ -12,7 +12,7 @@ import { canonicalContext, type EncryptionContext } from '../../src/base/aws/enc
 import { gcmOpen } from '../../src/base/crypto/gcm.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { contextOf } from '../../src/ebs/model/data-keys.ts';
-import { identityOf, presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
+import { FIRST_KEY_NUMBER, identityOf, presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
 import { volumeTable } from '../../src/ebs/model/rows.ts';
 import { sessionSecret } from '../../src/keys/engine/algorithms/access-key/session.ts';
 import { unwrapDataKey } from '../../src/keys/engine/algorithms/s3-root/data-key.ts';
@@ -93,7 +93,7 @@ export class Thief {
     } of await rowsOf(data, volumeTable)) {
       const key = thief.#volumeKeys.get(volume);
       if (attachment === undefined || key === undefined) continue;
-      for (let number = 0; number < HOLDERS; number++) {
+      for (let number = FIRST_KEY_NUMBER; number < FIRST_KEY_NUMBER + HOLDERS; number++) {
         const psk = presharedKeyOf(key, attachment, number);
         thief.#connectionKeys.push({ volume, identity: identityOf(attachment, number), psk });
       }

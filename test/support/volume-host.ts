@@ -12,19 +12,17 @@ import { VolumeProcess } from '../../src/keys/volume-host/host-process.ts';
 import type { Writer } from '../../src/keys/volume-host/messages.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
-/** Starts a volume host without a settings file. `program` is the main file of its release. */
-export async function startVolumeHost(data: string, listen: string, program = lockholmMain) {
-  const args = [
-    'serve',
-    '--as',
-    'volume-host',
-    '--data',
-    data,
-    '--listen',
-    listen,
-    '--volume-listen',
-    '127.0.0.1:0',
-  ];
+/**
+ * Starts a volume host without a settings file. `program` is the main file of its release, and
+ * `nbd` the address for its clients.
+ */
+export async function startVolumeHost(
+  data: string,
+  listen: string,
+  program = lockholmMain,
+  nbd = '127.0.0.1:0',
+) {
+  const args = ['serve', '--as', 'volume-host', '--data', data, '--listen', listen, '--volume-listen', nbd];
   const child = spawn(process.execPath, [program, ...args], { env: programEnvironment });
   child.stderr.resume();
   const exited = once(child, 'exit');

@@ -139,6 +139,13 @@ export interface SessionClaims {
    * person who created that key has been removed: each session from such a key counts as a new sign-in.
    */
   readonly signInEnds?: number;
+  /** The id of the long-term access key with which this chain of sessions began, if any. */
+  readonly originKey?: string;
+  /**
+   * For a role's session, the principals that led to it, in order: the unique ids of users and roles, the id
+   * of an account for its root user, or the ARN of an identity provider (platform/auth/session-origin.ts).
+   */
+  readonly via?: readonly string[];
   /** Issuer, audience and subject of the web identity token that the session was made for. */
   readonly provider?: string;
   readonly audience?: string;
@@ -236,6 +243,8 @@ export interface Call<Change = unknown> {
    * `--dev`.
    */
   readonly chosenId?: string | undefined;
+  /** Whether the call is only authorized, and will not run. It then counts towards no request quota. */
+  readonly isSimulated?: boolean;
   readonly record: CallRecord;
   /** The limit on CPU work that all policy decisions of the call share. */
   readonly budget: StepBudget;

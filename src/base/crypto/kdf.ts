@@ -42,7 +42,8 @@ export type KdfPurpose =
   | 'seal-slot'
   | 'snapshot-checksum'
   | 'symmetric-default'
-  | 'volume-attachment';
+  | 'volume-attachment'
+  | 'volume-key-ended';
 export type KdfLabel = `lockholm/${KdfPurpose}/1`;
 
 /** A KDF label with its precomputed HMAC input. */

@@ -14,13 +14,22 @@ import { ANYBODY, bucketName, objectName } from '@lockholm/custody-rules/names';
 import { People } from '@lockholm/custody-rules/people';
 import { abbreviatedKeyId, SubjectError } from '@lockholm/custody-rules/subject-name';
 import { findNamedKey } from '@lockholm/kms';
+import { userOrRoleTable } from '@lockholm/platform/auth/directory/entity';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { getRules } from '@lockholm/platform/service/custodians/rules';
 import { effectsByAction } from '@lockholm/platform/service/effects';
 import { getBucket, isBucketName } from '@lockholm/s3';
 import { services } from '@lockholm/service-registry';
 import { declaredFacts, type Sources } from '../sources/index.ts';
-import { bucketGate, diskGate, type Gate, isReading, type KeyPermissions, keyGate } from './callers/gates.ts';
+import {
+  bucketGate,
+  diskGate,
+  type Gate,
+  isReading,
+  KEPT_CONNECTION_KEY,
+  type KeyPermissions,
+  keyGate,
+} from './callers/gates.ts';
 import { gatesOfKey } from './callers/key-gates.ts';
 import { findKeyPermissions } from './callers/key-permissions.ts';
 import { type Path, Reach, rankOf, type TenantSearch } from './callers/reach.ts';
@@ -157,10 +166,16 @@ async function findIndirectAccess(
       ? [assume(rootArn(key.account), own.arn, `${HAS_CIPHERTEXT}, which is under one of its keys`)]
       : [],
   );
+  // The graph of principals lacks a holder that was deleted, or that belongs to a hidden account.
+  const holders: (readonly [string, Path])[] = [];
+  for (const gate of [...gates, own])
+    for (const { arn, id } of gate.holders ?? [])
+      if (id === undefined || (await rows.get(userOrRoleTable, id)) === undefined)
+        holders.push(assume(arn, gate.arn, KEPT_CONNECTION_KEY));
   return {
     gates,
     ...(own.kind !== 'key' && { keyPermissions: await findKeyPermissions(sources, subject) }),
-    paths: [...underDev, ...keyOwners, ...byProxy.map((step) => [step.from, [step]] as const)],
+    paths: [...underDev, ...keyOwners, ...holders, ...byProxy.map((step) => [step.from, [step]] as const)],
   };
 }
 

@@ -29,7 +29,14 @@ import type { Platform } from '@lockholm/platform/service/platform';
 import { accountsBehind, openKey, retireGrants } from '../model/data-keys.ts';
 import { writerOf } from '../model/disk-usage.ts';
 import { findHost, isMarkedLost } from '../model/host-record.ts';
-import { identityOf, presharedKeyOf, validKeys } from '../model/key-holders.ts';
+import {
+  hasPendingKeys,
+  identityOf,
+  isRevoked,
+  presharedKeyOf,
+  validKeys,
+  withKeysSettled,
+} from '../model/key-holders.ts';
 import {
   type Attachment,
   deviceRowId,
@@ -191,6 +198,11 @@ export class Attachments {
     return accountsBehind(volume).some(this.#platform.backup.isSuspendedByOperator);
   }
 
+  /** Whether the server is stopping or handed over, so that attachments must not change. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
@@ -228,7 +240,8 @@ export class Attachments {
     const { id } = volume;
     const writer = await writerOf(this.#platform, volume.account);
     const secret = key ?? (await this.#secretOf(attachment));
-    const numbers = validKeys(attachment);
+    // Suspended keys are included, so that they can resume without the data key.
+    const numbers = validKeys(attachment).map(({ number }) => number);
     using erasing = new DisposableStack();
     const holders = numbers.map((number) => ({
       identity: identityOf(attachment, number),
@@ -249,14 +262,16 @@ export class Attachments {
     };
     const isDue = async (): Promise<boolean> => {
       const current = await findCurrent();
-      if (current?.revoked?.some((number) => numbers.includes(number)))
+      if (current === undefined) return false;
+      if (numbers.some((number) => isRevoked(current, number)))
         throw new VolumeError('unavailable', 'a connection key was revoked meanwhile');
-      return current !== undefined;
+      await this.#sendSuspension(current);
+      return true;
     };
     // If the volume was made by copying blocks, remove the source image of that copy, so that a former
     // leader's copy job cannot refill blocks that the client has trimmed.
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
-    // Check the row again, because a restarted host has no record of ended attachments or revoked keys.
+    // Check the row again, because a restarted host has no record of what has ended or is suspended.
     const address = await this.#unlessPaused(() =>
       volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders, writer }),
     );
@@ -299,7 +314,7 @@ export class Attachments {
     await this.settle(volume).catch(() => undefined);
   }
 
-  /** Completes the growth, revocation or detachment that a volume's row records. */
+  /** Completes the growth, the changes of keys or the detachment that a volume's row records. */
   settle(name: ResourceRef): Promise<void> {
     const { rows } = this.#platform;
     return retryConflicts(async () => {
@@ -315,8 +330,8 @@ export class Attachments {
       if (attachment?.state === 'detaching') {
         await this.#completeDetachment(name, found, attachment);
         await this.settle(name);
-      } else if (attachment?.revoking?.length) {
-        await this.#completeRevocations(found, attachment);
+      } else if (attachment !== undefined && hasPendingKeys(attachment)) {
+        await this.#completeKeyChanges(found, attachment);
         await this.settle(name);
       } else {
         await this.#completeGrowth(found);
@@ -347,14 +362,22 @@ export class Attachments {
     this.#failures.delete(detached.id);
   }
 
-  /** Revokes connection keys on the host, and then records that no revocation is pending. */
-  async #completeRevocations(volume: Stored<VolumeRecord>, attachment: Attachment): Promise<void> {
+  /** Revokes and suspends connection keys on the host, and then records that no change is pending. */
+  async #completeKeyChanges(volume: Stored<VolumeRecord>, attachment: Attachment): Promise<void> {
     const { rows, volumeHost } = this.#platform;
     for (const number of attachment.revoking ?? [])
       await volumeHost.call('revoke', { identity: identityOf(attachment, number) });
+    await this.#sendSuspension(attachment);
     await rows.commit(
-      volumeTable.update(volume, { ...volume.value, attachment: { ...attachment, revoking: [] } }),
+      volumeTable.update(volume, { ...volume.value, attachment: withKeysSettled(attachment) }),
     );
+  }
+
+  async #sendSuspension(attachment: Attachment): Promise<void> {
+    if (attachment.suspension === undefined) return;
+    const { numbers, version } = attachment.suspension;
+    const identities = numbers.map((number) => identityOf(attachment, number));
+    await this.#platform.volumeHost.suspend({ attachment: attachment.id, version, identities });
   }
 
   /** If a modification is pending, grows the volume on the host and then records the modification's end. */

@@ -7,8 +7,9 @@ import type { Call, Caller } from '@lockholm/base/aws/call';
 import type * as kms from '@lockholm/base/aws/shapes/kms';
 import type { InputOf, NameIn, OutputOf } from '@lockholm/base/aws/shapes/operation-model';
 import { ServiceError } from '@lockholm/base/errors';
-import { type AccountRegion, assertDefined, parseKmsArn, type Region } from '@lockholm/base/ids';
+import { type AccountRegion, assertDefined, parseKeyId, parseKmsArn, type Region } from '@lockholm/base/ids';
 import { DATA_KEY_SIZE } from '@lockholm/keys/volume-host/layout';
+import { keyRowId, keyTable } from '@lockholm/kms';
 import { NEWEST_TLS } from '@lockholm/platform/api/pipeline';
 import type { Platform } from '@lockholm/platform/service/platform';
 import { findDefaults } from './defaults.ts';
@@ -149,16 +150,20 @@ export async function inheritKey(
   return imageKey(made, contextId, made.DestinationKeyMaterialId);
 }
 
-function requestGrant(ec2: Invoker, caller: Caller, key: ImageKey, DryRun: boolean) {
-  const { region } = scopeOf(key.keyArn);
-  return callKms(ec2, { caller, region }, 'CreateGrant', {
+function grantRequest(key: ImageKey): kms.CreateGrantRequest {
+  const grantee = granteeIn(scopeOf(key.keyArn).region);
+  return {
     KeyId: key.keyArn,
-    GranteePrincipal: granteeIn(region),
-    RetiringPrincipal: granteeIn(region),
+    GranteePrincipal: grantee,
+    RetiringPrincipal: grantee,
     Operations: ['Decrypt'],
     Constraints: { EncryptionContextSubset: contextOf(key) },
-    DryRun,
-  });
+  };
+}
+
+function requestGrant(ec2: Invoker, caller: Caller, key: ImageKey, DryRun: boolean) {
+  const { region } = scopeOf(key.keyArn);
+  return callKms(ec2, { caller, region }, 'CreateGrant', { ...grantRequest(key), DryRun });
 }
 
 /** Allows EC2, on the caller's authority, to decrypt one data key. */
@@ -170,6 +175,22 @@ export async function createGrant(ec2: Invoker, caller: Caller, key: ImageKey): 
 /** Rejects if the caller may not create the grant that `createGrant` would create. */
 export async function requirePermissionToGrant(ec2: Invoker, caller: Caller, key: ImageKey): Promise<void> {
   await requestGrant(ec2, caller, key, true).catch(ignore('DryRunOperationException'));
+}
+
+/**
+ * Returns whether the policies refuse the caller the grant that `createGrant` would create. Unlike
+ * `requirePermissionToGrant`, it writes no audit event, and a disabled or deleted KMS key is not a refusal.
+ */
+export async function hasLostPermissionToGrant(
+  { findResource, rows }: Pick<Platform, 'findResource' | 'rows'>,
+  caller: Caller,
+  key: ImageKey,
+): Promise<boolean> {
+  const scope = scopeOf(key.keyArn);
+  const sender = { caller, region: scope.region, tlsVersion: NEWEST_TLS };
+  if (await findResource('kms', ['CreateGrant', { ...grantRequest(key) }], sender)) return false;
+  const id = assertDefined(parseKeyId(key.keyArn.slice(key.keyArn.indexOf('/') + 1)), 'key id');
+  return (await rows.get(keyTable, keyRowId(scope, id))) !== undefined;
 }
 
 /** Retires grants. KMS denies access to a grant that no longer exists, so that refusal is ignored. */

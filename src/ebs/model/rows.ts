@@ -4,6 +4,7 @@
  */
 
 import { type AccountRegion, accountInArn, accountRegionPrefix } from '@lockholm/base/ids';
+import type { StoredRequest } from '@lockholm/platform/auth/lasting-access';
 import { toAccountOfId } from '@lockholm/platform/database/charges';
 import { keyTalliesOfData } from '@lockholm/platform/database/key-tallies';
 import { defineIndex, defineRenewedTable, defineTable, indexSource } from '@lockholm/platform/database/table';
@@ -68,6 +69,26 @@ export interface ImageRecord extends AccountRegion {
 export const keysOfImage = ({ dataKey, copy }: Pick<ImageRecord, 'dataKey' | 'copy'>): readonly string[] =>
   [...new Set([dataKey?.keyArn, copy?.sourceKey?.keyArn])].filter((arn) => typeof arn === 'string');
 
+/** A user, role or root user that has a connection key. */
+export interface KeyHolder {
+  /** Its ARN when it got the key. */
+  readonly arn: string;
+  /** Its unique id, or the account id of a root user. A key from 0.9.0 lacks it until it is first checked. */
+  readonly id?: string;
+}
+
+/** The record of a pre-shared key with which a client connects to an attached volume. It has no secret. */
+export interface ConnectionKey {
+  readonly number: number;
+  readonly holder: KeyHolder;
+  /** If the holder is a role: the users and roles through which its session was obtained. */
+  readonly via?: readonly KeyHolder[];
+  /** The request that obtained the key. Absent for a key from 0.9.0. */
+  readonly request?: StoredRequest;
+  /** Set once the client has asked for another key in its place. */
+  readonly isReplaced?: true;
+}
+
 export interface Attachment {
   /** A new id for each AttachVolume call. */
   readonly id: string;
@@ -83,12 +104,20 @@ export interface Attachment {
   readonly grants: readonly Grant[];
   /** The id of the attachment's row in `slotTable`, which limits the number of attachments. */
   readonly slot: string;
-  /**
-   * The ARN of the user or role that each pre-shared key was given to. The list only grows: see
-   * key-holders.ts.
-   */
+  /** The connection keys, by ascending number: see key-holders.ts. */
+  readonly keys?: readonly ConnectionKey[];
+  /** The number of the next key. */
+  readonly nextKey?: number;
+  /** The ARN of the holder of each key that 0.9.0 issued. An empty text stands for a key that no one got. */
   readonly keyHolders: readonly string[];
-  /** The positions in `keyHolders` of the keys that were revoked. The volume host never gets them again. */
+  /** The keys that the volume host refuses for now. It ignores a list with a lower version than it has seen. */
+  readonly suspension?: {
+    readonly numbers: readonly number[];
+    readonly version: number;
+    /** Whether the volume host has yet to confirm this list. */
+    readonly isPending: boolean;
+  };
+  /** The revoked keys that `keys` or `keyHolders` still lists. The volume host never gets them again. */
   readonly revoked?: readonly number[];
   /** The revoked keys that the volume host may still accept. */
   readonly revoking?: readonly number[];

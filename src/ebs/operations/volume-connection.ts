@@ -1,26 +1,31 @@
 /**
- * GetVolumeConnection and RevokeVolumeConnection, which issue and revoke the pre-shared keys with which
- * clients connect over TLS to an attached volume. Each principal gets its own key. Both belong to the
- * `lockholm` service.
+ * GetVolumeConnection and RevokeVolumeConnection, which issue and revoke the connection keys: the pre-shared
+ * keys with which clients connect over TLS to an attached volume. Both belong to the `lockholm` service.
  */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import { accessDenied, ServiceError } from '@lockholm/base/errors';
 import { VolumeError } from '@lockholm/keys/volume-host/errors';
-import { principalArnOf } from '@lockholm/platform/auth/principal-of';
+import { Directory } from '@lockholm/platform/auth/directory/directory';
+import { principalId } from '@lockholm/platform/auth/directory/principal-ids';
 import type { Stored } from '@lockholm/platform/database/rows-contract';
 import { operationsOf, type Resolver } from '@lockholm/platform/service/operation';
 import type { Ec2 } from '../dependencies.ts';
 import { incorrectState, rethrowForClient } from '../errors.ts';
 import { openKey, requirePermissionToGrant } from '../model/data-keys.ts';
-import { holdersOf, identityOf, keyNumberOf } from '../model/key-holders.ts';
+import {
+  hasPendingKeys,
+  identityOf,
+  principalsOf,
+  validKeys,
+  withKeysRevoked,
+} from '../model/key-holders.ts';
 import { recordRead } from '../model/provenance.ts';
 import { type VolumeRecord, volumeTable } from '../model/rows.ts';
-import { onAttachment, volumeTarget } from '../requests/condition-keys.ts';
+import { connectionTargets, volumeTarget } from '../requests/condition-keys.ts';
 import { arnOf, findVolume, volumeResource } from '../resources.ts';
+import { issueKey } from './shared/key-issuance.ts';
 
-/** The most pre-shared keys that one attachment can ever have. */
-const MAX_KEYS = 100;
 const operation = operationsOf<typeof model, { readonly ec2: Ec2 }>();
 
 const notAttached = (id: string) =>
@@ -36,40 +41,32 @@ const onVolume: OnVolume = async ({ VolumeId }, call, { ec2 }, action) => {
   };
 };
 
-/**
- * Requires the operation's own action on the volume, and `ec2:AttachVolume` on the volume and the instance.
- */
-const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
-  const { resolved, targets } = await onAttachment(input, call, ec2, 'ec2:AttachVolume');
-  return { resolved, targets: [...targets.slice(0, 1).map((volume) => ({ ...volume, action })), ...targets] };
+const onConnection: OnVolume = async ({ VolumeId }, call, { ec2 }) => {
+  const found = await findVolume(ec2.rows, call, VolumeId);
+  return {
+    resolved: () => volumeResource.require(found, VolumeId),
+    targets: connectionTargets(call, VolumeId, found?.value),
+  };
 };
 
 /**
- * Returns the volume's address and the caller's pre-shared key. The pre-shared key gives access to the
- * plaintext of a volume that another machine may be using. So the caller needs this action as well as every
- * permission that attaching needs.
+ * Returns the volume's address and the caller's connection key. The key gives access to the plaintext of a
+ * volume that another machine may be using. So the caller needs this action as well as every permission that
+ * attaching needs.
  */
 export const getVolumeConnection = operation('GetVolumeConnection', {
   on: onConnection,
   accepts: 'all',
-  audit: ['VolumeId'],
+  audit: ['VolumeId', 'Replaces'],
   readOnly: false,
-  async run(_input, call, found, { ec2 }) {
+  async run({ Replaces }, call, found, { ec2 }) {
     const { id, attachment: before, dataKey } = found.value;
     if (before?.state !== 'attached') throw notAttached(id);
     // A federated user chooses its own name, so its key could not be traced to the user behind it.
     if (call.caller.type === 'FederatedUser')
       throw accessDenied('A federated user cannot hold the key of a volume. Call as a user or a role.');
     if (dataKey) await requirePermissionToGrant(ec2, call.caller, dataKey);
-    const holder = principalArnOf(call.caller);
-    const number = keyNumberOf(before, holder) ?? before.keyHolders.length;
-    if (number >= MAX_KEYS)
-      throw new ServiceError(
-        'LimitExceededException',
-        `This attachment has had ${MAX_KEYS} connection keys. Detach the volume and attach it again.`,
-      );
-    const isNew = number === before.keyHolders.length;
-    const attachment = isNew ? { ...before, keyHolders: [...before.keyHolders, holder] } : before;
+    const { attachment, number } = await issueKey(ec2, call, before, Replaces).catch(rethrowForClient);
     using key = await openKey(ec2, dataKey, arnOf(found.value));
     // Concurrent callers give the same new pre-shared key to the volume host, but only the caller whose
     // commit succeeds receives that key.
@@ -80,21 +77,27 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
         return rethrowForClient(error);
       });
     const psk = await ec2.attachments.presharedKey(attachment, number, key.bytes);
+    const Identity = identityOf(attachment, number);
     recordRead(call, found.value);
-    await call.commit(volumeTable.update(found, { ...found.value, attachment }));
+    call.record.responseElements = { identity: Identity };
+    const change = volumeTable.update(found, { ...found.value, attachment });
+    await (hasPendingKeys(attachment)
+      ? ec2.attachments.commitAndSettle(call, found.value, change)
+      : call.commit(change));
     return {
       Host: host === '0.0.0.0' || host === '::' ? ec2.volumeHost.machine : host,
       Port: port,
       ExportName: id,
-      Identity: identityOf(attachment, number),
+      Identity,
       PreSharedKey: psk.toString('hex'),
+      Replaces,
     };
   },
 });
 
 /**
- * Revokes one principal's key and closes its connections. If the volume host is unreachable, a job finishes
- * the work.
+ * Revokes the keys of one principal, including those that it obtained through a role, and closes their
+ * connections. If the volume host is unreachable, a job finishes the work.
  */
 export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
   on: onVolume,
@@ -104,19 +107,22 @@ export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
   async run({ Principal }, call, found, { ec2 }) {
     const { id, attachment } = found.value;
     if (attachment?.state !== 'attached') throw notAttached(id);
-    const number = keyNumberOf(attachment, Principal);
-    if (number === undefined)
+    // A renamed user is found by its id, and a deleted one by the ARN that it had.
+    const uniqueId = (await principalId(new Directory(ec2.rows), Principal)) ?? null;
+    const keys = validKeys(attachment);
+    const numbers = keys
+      .filter((key) => principalsOf(key).some((each) => each.arn === Principal || each.id === uniqueId))
+      .map(({ number }) => number);
+    if (numbers.length === 0) {
+      const holders = [...new Set(keys.map(({ holder }) => holder.arn))];
       throw new ServiceError(
         'NotFoundException',
-        `${Principal} has no key to revoke. The holders are: ${holdersOf(attachment).join(', ') || 'none'}.`,
+        `${Principal} has no key to revoke. The holders are: ${holders.join(', ') || 'none'}.`,
       );
-    const { revoked = [], revoking = [] } = attachment;
-    const volume = {
-      ...found.value,
-      attachment: { ...attachment, revoked: [...revoked, number], revoking: [...revoking, number] },
-    };
+    }
+    const volume = { ...found.value, attachment: withKeysRevoked(attachment, numbers) };
     await ec2.attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
-    const settled = (await findVolume(ec2.rows, call, id))?.value.attachment;
-    return { Pending: settled?.revoking?.includes(number) ?? false };
+    const { revoking = [] } = (await findVolume(ec2.rows, call, id))?.value.attachment ?? {};
+    return { Pending: revoking.some((number) => numbers.includes(number)) };
   },
 });

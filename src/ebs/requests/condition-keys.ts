@@ -215,11 +215,31 @@ export const onAttachment: Resolver<
   Ec2
 > = async ({ VolumeId, InstanceId }, call, { rows }, action) => {
   const found = await findVolume(rows, call, VolumeId);
-  const instance = InstanceId ?? found?.value.attachment?.instanceId;
-  const targets = [volumeTarget(action, call, VolumeId, found?.value)];
-  if (instance !== undefined) {
-    const arn = `arn:aws:ec2:${call.region}:${call.account}:instance/${instance}`;
-    targets.push(target(action, call, arn, { 'ec2:instanceid': instance, ...zoneKeys(found?.value.zone) }));
-  }
-  return { resolved: () => volumeResource.require(found, VolumeId), targets };
+  return {
+    resolved: () => volumeResource.require(found, VolumeId),
+    targets: attachmentTargets(action, call, VolumeId, found?.value, InstanceId),
+  };
 };
+
+function attachmentTargets(
+  action: string,
+  scope: AccountRegion,
+  id: string,
+  volume: VolumeRecord | undefined,
+  instance = volume?.attachment?.instanceId,
+): readonly Target[] {
+  const own = volumeTarget(action, scope, id, volume);
+  if (instance === undefined) return [own];
+  const arn = `arn:aws:ec2:${scope.region}:${scope.account}:instance/${instance}`;
+  return [own, target(action, scope, arn, { 'ec2:instanceid': instance, ...zoneKeys(volume?.zone) })];
+}
+
+/** Returns the targets for holding a connection key: its own action, and those of attaching the volume. */
+export const connectionTargets = (
+  scope: AccountRegion,
+  id: string,
+  volume: VolumeRecord | undefined,
+): readonly Target[] => [
+  volumeTarget('lockholm:GetVolumeConnection', scope, id, volume),
+  ...attachmentTargets('ec2:AttachVolume', scope, id, volume),
+];

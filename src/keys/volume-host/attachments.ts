@@ -3,6 +3,7 @@
  * key of one image (a volume's content), and a TLS pre-shared key for each client. Attachments exist only in
  * memory.
  */
+import { endProofOf } from './end-proof.ts';
 import { VolumeError } from './errors.ts';
 import type { VolumeRequest } from './messages.ts';
 import { cipherOf, type SectorCipher } from './store/cipher.ts';
@@ -21,6 +22,7 @@ export interface Attachment extends Lease {
 
 /** A client that may open an attachment, with its TLS pre-shared key. */
 export interface Holder {
+  readonly identity: string;
   readonly attachment: Attachment;
   readonly psk: Buffer;
 }
@@ -29,7 +31,7 @@ const MAX_ENDED = 100_000;
 
 /**
  * The current attachments of a volume host. `attach` exports an image, `detach` ends an attachment, and
- * `revoke` locks out one client.
+ * `revoke` locks out one client. `suspend` locks out clients until a later list omits them.
  */
 export class Attachments {
   readonly #store: VolumeStore;
@@ -41,6 +43,10 @@ export class Attachments {
    * because one API process's `detach` or `revoke` can overtake another's `attach`.
    */
   readonly #ended = new Set<string>();
+  /** The keys that prove the end of a holder (end-proof.ts), keyed by their TLS identity, oldest first. */
+  readonly #endProofs = new Map<string, Buffer>();
+  /** The newest list of suspended holders, by attachment id. */
+  readonly #suspensions = new Map<string, VolumeRequest<'suspend'>>();
 
   constructor(store: VolumeStore) {
     this.#store = store;
@@ -50,8 +56,20 @@ export class Attachments {
     return [...this.#current.values()];
   }
 
+  /** Returns the holder with this identity, unless it is suspended. */
   findHolder(identity: string): Holder | undefined {
-    return this.#holders.get(identity);
+    const found = this.#holders.get(identity);
+    const suspended = found && this.#suspensions.get(found.attachment.attachment)?.identities;
+    return suspended?.includes(identity) ? undefined : found;
+  }
+
+  findEndProof(identity: string): Buffer | undefined {
+    return this.#endProofs.get(identity);
+  }
+
+  listConnected(attachment: string): readonly string[] {
+    const holders = this.#current.get(attachment)?.connections.values() ?? [];
+    return [...new Set(holders)].map(({ identity }) => identity);
   }
 
   async attach({ id, attachment, key, holders, writer }: VolumeRequest<'attach'>): Promise<void> {
@@ -76,6 +94,9 @@ export class Attachments {
 
   detach(attachment: string): void {
     this.#markEnded(attachment);
+    this.#suspensions.delete(attachment);
+    for (const holder of this.#holders.values())
+      if (holder.attachment.attachment === attachment) this.#keepEndProof(holder);
     this.close(attachment);
   }
 
@@ -89,12 +110,22 @@ export class Attachments {
 
   revoke(identity: string): void {
     this.#markEnded(identity);
+    const found = this.#holders.get(identity);
+    if (found !== undefined) this.#keepEndProof(found);
     this.#drop(identity);
+  }
+
+  suspend(request: VolumeRequest<'suspend'>): void {
+    const { attachment, version, identities } = request;
+    if (this.#ended.has(attachment) || version < (this.#suspensions.get(attachment)?.version ?? 0)) return;
+    this.#suspensions.set(attachment, request);
+    for (const [connection, { identity }] of this.#current.get(attachment)?.connections ?? [])
+      if (identities.includes(identity)) connection.destroy();
   }
 
   #admit(attachment: Attachment, identity: string, psk: Uint8Array): void {
     const found = this.#holders.get(identity);
-    if (found === undefined) this.#holders.set(identity, { attachment, psk: Buffer.from(psk) });
+    if (found === undefined) this.#holders.set(identity, { identity, attachment, psk: Buffer.from(psk) });
     else if (found.attachment === attachment && found.psk.length === psk.length) found.psk.set(psk);
     else throw new VolumeError('exists', 'the identity exists with another attachment or size of key');
   }
@@ -106,6 +137,12 @@ export class Attachments {
     for (const [connection, holder] of found.attachment.connections)
       if (holder === found) connection.destroy();
     found.psk.fill(0);
+  }
+
+  #keepEndProof(holder: Holder): void {
+    const { identity, psk } = endProofOf(holder);
+    const [oldest = ''] = this.#endProofs.set(identity, psk).keys();
+    if (this.#endProofs.size > MAX_ENDED) this.#endProofs.delete(oldest);
   }
 
   #markEnded(name: string): void {

@@ -27,6 +27,8 @@ type ImageHandlers = Omit<
   | 'detach'
   | 'disconnect'
   | 'revoke'
+  | 'suspend'
+  | 'listConnected'
   | 'status'
   | 'identify'
   | 'measureDisks'

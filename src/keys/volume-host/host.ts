@@ -108,6 +108,11 @@ function hostRoutes(
       attachments.revoke(identity);
       return {};
     },
+    suspend(request) {
+      attachments.suspend(request);
+      return {};
+    },
+    listConnected: ({ attachment }) => ({ identities: attachments.listConnected(attachment) }),
     detach({ attachment }) {
       attachments.detach(attachment);
       collectKeysSoon();

@@ -50,5 +50,6 @@ export const VOLUME_HOST: HostKind = {
   command: 'volume-host',
   noun: 'volume',
   mark: 'volumes/host.id',
-  version: 4,
+  version: 5,
+  previousVersion: 4,
 };

@@ -35,7 +35,7 @@ export class RequestQuotas {
     key: Pick<KeyRecord, 'keySpec' | 'inStore' | 'inExternalStore'> | undefined,
     spec: unknown,
   ): void {
-    if (!this.#isOn() || this.#counted.has(call)) return;
+    if (!this.#isOn() || call.isSimulated || this.#counted.has(call)) return;
     this.#counted.add(call);
     const { account, region, time } = call;
     for (const { name, perSecond } of quotasOf(call, key, spec)) {

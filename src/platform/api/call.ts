@@ -4,6 +4,7 @@
  */
 
 import type { Call, Caller, CallRecord, Signature, Target } from '@lockholm/base/aws/call';
+import { emptyRecord } from '@lockholm/base/aws/call-record';
 import { newUuid } from '@lockholm/base/crypto/random-uuid';
 import type { AccountId, Region } from '@lockholm/base/ids';
 import { StepBudget } from '@lockholm/base/scheduling/step-budget';
@@ -34,6 +35,7 @@ export interface CallFacts {
   readonly chosenId?: string;
   /** Whether Lockholm makes the call, as a step of another call or of a job. */
   readonly isInternal?: boolean;
+  readonly isSimulated?: boolean;
 }
 
 /** The pipeline functions through which a call commits its changes. */
@@ -43,16 +45,6 @@ export interface Committer {
   /** Commits an intermediate change, without the call's audit event. */
   commitStep(call: PipelineCall, change: RowsChange): Promise<void>;
 }
-
-const emptyRecord = (): CallRecord => ({
-  owners: [],
-  allowedBy: [],
-  refusal: undefined,
-  resources: [],
-  uses: [],
-  responseElements: null,
-  additionalEventData: null,
-});
 
 const budgetOf = ({ type }: Caller): StepBudget =>
   new StepBudget(type === 'Anonymous' || type === 'WebIdentityUser' ? 'unsigned' : 'signed');
@@ -78,6 +70,7 @@ export class PipelineCall implements Call<RowsChange> {
   readonly signature: Signature | undefined;
   readonly chosenId: string | undefined;
   readonly isInternal: boolean;
+  readonly isSimulated: boolean;
   record: CallRecord = emptyRecord();
   budget: StepBudget;
   /** Set once the input is decoded and valid. */
@@ -122,6 +115,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.signature = facts.signature;
     this.chosenId = facts.chosenId;
     this.isInternal = facts.isInternal === true;
+    this.isSimulated = facts.isSimulated === true;
     // An internal call is a step of work that was already admitted, so it is never throttled.
     this.admission = facts.isInternal ? 'authorized' : 'refused';
     this.#stream = facts.stream;

@@ -22,7 +22,7 @@ export function internalFacts({ input: _, ...request }: InternalRequest, time: n
 /**
  * Resolves and authorizes an internal call, but does not run it or write an audit event. Returns the ARN of
  * its first target (the resource that it would act on), or undefined if the call would be refused, for
- * whatever reason. Rejects with ServiceError if the server has a fault or throttles the call.
+ * whatever reason. Rejects with ServiceError if the server has a fault, or after a write conflict.
  */
 export async function findResource(
   request: InternalRequest,
@@ -31,7 +31,7 @@ export async function findResource(
 ): Promise<string | undefined> {
   const { bound, input, tlsVersion } = request;
   const commit = () => Promise.reject(new TypeError('a call that does not run cannot commit'));
-  const facts = { ...internalFacts(request, time), tlsVersion };
+  const facts = { ...internalFacts(request, time), tlsVersion, isSimulated: true };
   const call = new PipelineCall(facts, { commit, commitStep: commit });
   try {
     bound.validate(input);

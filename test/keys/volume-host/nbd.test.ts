@@ -4,8 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { endProofOf } from '../../../src/keys/volume-host/end-proof.ts';
 import { BLOCK_SIZE } from '../../../src/keys/volume-host/layout.ts';
 import { openLocalVolumes } from '../../../src/keys/volume-host/local.ts';
+import { hasEnded } from '../../../src/keys/volume-host/nbd/dial.ts';
 import {
   ACK,
   BLOCK_STATUS,
@@ -183,4 +185,35 @@ test('a request with a wrong magic number ends the connection, and is not carrie
   await assert.rejects(nbd.receive(16), /the connection is closed/);
   using reader = await NbdClient.open(volume);
   assert.deepEqual(await reader.read(0, 4), Buffer.alloc(4));
+});
+
+test('a suspension outlasts a late attach and a late list, and ends with a newer list', async () => {
+  const volume = await newVolume(client, SIZE);
+  const { id, key, identity, psk } = volume;
+  const suspend = (version: number, ...identities: string[]) =>
+    client.suspend({ attachment: identity, version, identities });
+  using open = await NbdClient.open(volume);
+  assert.deepEqual(await client.listConnected(identity), [identity]);
+  await suspend(2, identity);
+  await open.closed;
+  await suspend(1);
+  await client.call('disconnect', { attachment: identity });
+  await client.call('attach', { id, attachment: identity, key, holders: [{ identity, psk }] });
+  await assert.rejects(NbdClient.open(volume), isTlsRefusal);
+  await suspend(3);
+  using resumed = await NbdClient.open(volume);
+  await resumed.read(0, 1);
+});
+
+test('the host proves the end of a key only after a revocation or a detachment, and the proof opens nothing', async () => {
+  for (const name of ['revoke', 'detach'] as const) {
+    const volume = { ...(await newVolume(client, SIZE)), host: '127.0.0.1' };
+    const { identity } = volume;
+    await client.suspend({ attachment: identity, version: 1, identities: [identity] });
+    assert.equal(await hasEnded(volume), false);
+    await client.call(name, { identity, attachment: identity });
+    assert.equal(await hasEnded(volume), true);
+    assert.equal(await hasEnded({ ...volume, psk: randomBytes(32) }), false);
+    await assert.rejects(NbdClient.open({ ...volume, ...endProofOf(volume) }), isTlsRefusal);
+  }
 });

@@ -6,8 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
 import { messageOf } from '@lockholm/base/errors';
 import { exponentialBackoff } from '@lockholm/base/scheduling/retry';
+import { unlessAborted } from '@lockholm/base/scheduling/unless-aborted';
 import type { Channel } from '@lockholm/keys/volume-host/nbd/channel';
-import { dial, type NbdTarget, nbdGoOption, type OptionRequest } from '@lockholm/keys/volume-host/nbd/dial';
+import {
+  dial,
+  hasEnded,
+  type NbdTarget,
+  nbdGoOption,
+  type OptionRequest,
+} from '@lockholm/keys/volume-host/nbd/dial';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -17,21 +24,32 @@ export interface LinkOptions extends ProfileOptions {
   readonly address?: Pick<NbdTarget, 'host' | 'port'>;
 }
 
+/** A volume's address and connection key, with the id of the access key or session that obtained them. */
+interface Target extends NbdTarget {
+  readonly accessKeyId: string;
+}
+
 const pauseAfter = exponentialBackoff(100, 3000);
-const DETACHED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
+/**
+ * The pause before the profile is read again. The first MUST be well below the five seconds for which a
+ * connection key outlives its access key (ebs/lifecycle/holder-checks.ts).
+ */
+const profilePauseAfter = exponentialBackoff(1500, 30_000);
+const ENDED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
 
 /**
- * The connections to one attachment of a volume. It reconnects after server restarts, and detects a
- * detachment.
+ * The connections to one attachment of a volume. It reconnects after server restarts and suspensions, follows
+ * the profile to a new access key, and detects a detachment or a revocation.
  */
 export class Link {
   readonly #volumeId: string;
   readonly #options: LinkOptions;
-  #target: NbdTarget;
-  /** An idle connection, which closes when the volume is detached or the server stops. */
+  #target: Target;
+  /** An idle connection, which closes when the key stops working or the server stops. */
   #sentinel: Channel;
+  #lastNotice: string | undefined;
 
-  private constructor(volumeId: string, options: LinkOptions, target: NbdTarget, sentinel: Channel) {
+  private constructor(volumeId: string, options: LinkOptions, target: Target, sentinel: Channel) {
     this.#volumeId = volumeId;
     this.#options = options;
     this.#target = target;
@@ -43,7 +61,7 @@ export class Link {
    * unreachable.
    */
   static async open(volumeId: string, options: LinkOptions): Promise<Link> {
-    const target = await findTarget(volumeId, options);
+    const { target } = await findTarget(await ApiClient.open(options), volumeId, options);
     const sentinel = await dial(target, [nbdGoOption()]).catch((error: unknown) => {
       throw new Failure(
         `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
@@ -55,7 +73,8 @@ export class Link {
   }
 
   /**
-   * Connects to the latest known address with the NBD options `chosen`, and retries until the signal aborts.
+   * Connects with the latest address and key and the NBD options `chosen`, and retries until the signal
+   * aborts.
    */
   readonly redial = async (chosen: readonly OptionRequest[], signal: AbortSignal): Promise<Channel> => {
     for await (const _ of attempts(signal)) {
@@ -65,68 +84,113 @@ export class Link {
     throw signal.reason;
   };
 
-  /** Reconnects whenever the server restarts. Resolves when the attachment has ended or the signal aborts. */
+  /** Keeps the link connected. Resolves when its key or attachment has ended, or the signal aborts. */
   async watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.#sentinel.socket.destroy());
     while (!signal.aborted) {
-      // Wait until the connection closes.
-      await this.#sentinel.until(() => false).catch(() => undefined);
-      if (!(await this.#reconnect(signal))) break;
+      const closed = new AbortController();
+      void this.#sentinel.until(() => false).catch(() => closed.abort());
+      const hasSwitched = await this.#followProfile(closed.signal);
+      this.#sentinel.socket.destroy();
+      if (!(await this.#reconnect(signal, hasSwitched))) break;
     }
     this.#sentinel.socket.destroy();
   }
 
-  async #reconnect(signal: AbortSignal): Promise<boolean> {
-    let shown: string | undefined;
+  /**
+   * Waits until the profile has another access key or session, and switches to a connection key of that. The
+   * old key would end with the old access key. Returns false if the connection closes first.
+   */
+  async #followProfile(closed: AbortSignal): Promise<boolean> {
+    for (let refusals = 0; ; ) {
+      await sleep(profilePauseAfter(refusals + 1), undefined, { signal: closed }).catch(() => undefined);
+      if (closed.aborted) return false;
+      let api: ApiClient | undefined;
+      try {
+        api = await unlessAborted(ApiClient.open(this.#options), closed);
+        const isNew = api.accessKeyId !== this.#target.accessKeyId;
+        if (isNew && this.#use(await unlessAborted(this.#findSuccessor(api), closed))) return true;
+        refusals = isNew ? refusals + 1 : 0;
+      } catch (error) {
+        if (closed.aborted) return false;
+        // Retry quickly during an outage, because the old access key may be deleted right after it.
+        if (api === undefined || (error instanceof ApiFailure && error.status < 500)) refusals += 1;
+        this.#notify(`stays connected with ${this.#target.accessKeyId}. ${reasonOf(error)}`);
+      }
+    }
+  }
+
+  /** Opens a new sentinel. Returns false if the key or the attachment has ended, or the signal aborts. */
+  async #reconnect(signal: AbortSignal, hasSwitched: boolean): Promise<boolean> {
     for await (const _ of attempts(signal)) {
       try {
-        // Try the known pre-shared key first, because it stays valid after the caller's credentials expire.
+        // Try the known pre-shared key first, because it stays valid after the caller's session expires.
         const sentinel = await dial(this.#target, [nbdGoOption()]).catch(async () =>
           (await this.#refresh()) ? dial(this.#target, [nbdGoOption()]) : undefined,
         );
         if (sentinel === undefined) return false;
         this.#sentinel = sentinel;
-        printNotice(`${this.#volumeId} is connected again.`);
+        this.#lastNotice = undefined;
+        this.#notify(hasSwitched ? `now uses ${this.#target.accessKeyId}.` : 'is connected again.');
         return true;
       } catch (error) {
-        const reason = reasonOf(error);
-        if (reason !== shown) printNotice(`${this.#volumeId} is not connected, so requests wait. ${reason}`);
-        shown = reason;
+        this.#notify(`is not connected, so requests wait. ${reasonOf(error)}`);
       }
     }
     return false;
   }
 
-  /**
-   * Updates the address, and returns whether the pre-shared key is still valid. The link never switches to a
-   * new key or attachment, because another machine or a restore may have changed the volume in between.
-   */
+  /** Updates the address and the key after a refused connection. Returns false if the key has ended. */
   async #refresh(): Promise<boolean> {
-    const target = await findTarget(this.#volumeId, this.#options).catch((error: unknown) => {
-      if (!(error instanceof ApiFailure && DETACHED.has(error.code))) throw error;
-    });
-    if (!target || target.identity !== this.#target.identity) return false;
-    this.#target = target;
-    return true;
+    if (await hasEnded(this.#target)) return false;
+    return this.#use(await this.#findSuccessor(await ApiClient.open(this.#options)));
+  }
+
+  /**
+   * Returns the target for the client's credentials, or undefined if the present key has ended. The link never
+   * continues after that, because another machine or a restore may have changed the volume in between.
+   */
+  async #findSuccessor(api: ApiClient): Promise<Target | undefined> {
+    const { identity } = this.#target;
+    try {
+      const { target, replaces } = await findTarget(api, this.#volumeId, this.#options, identity);
+      return target.identity === identity || replaces === identity ? target : undefined;
+    } catch (error) {
+      if (error instanceof ApiFailure && ENDED.has(error.code)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Makes new connections use this target, if there is one. Open connections last as long as their key. */
+  #use(target: Target | undefined): boolean {
+    this.#target = target ?? this.#target;
+    return target !== undefined;
+  }
+
+  /** Prints a notice about the volume, unless it repeats the last one. */
+  #notify(text: string): void {
+    if (text !== this.#lastNotice) printNotice(`${this.#volumeId} ${text}`);
+    this.#lastNotice = text;
   }
 }
 
-/**
- * Fetches the volume's address and pre-shared key. The profile is reloaded each time, to use renewed
- * credentials.
- */
-async function findTarget(VolumeId: string, options: LinkOptions): Promise<NbdTarget> {
-  const api = await ApiClient.open(options);
-  const { Host, Port, Identity, PreSharedKey } = await api.call(lockholm, 'GetVolumeConnection', {
-    VolumeId,
-  });
-  return {
-    host: Host ?? withoutBrackets(api.endpoint.hostname),
-    port: Port,
-    ...options.address,
-    identity: Identity,
-    psk: Buffer.from(PreSharedKey, 'hex'),
+/** Fetches the volume's address and connection key. `replaces` is the identity that the server has checked. */
+async function findTarget(
+  api: ApiClient,
+  VolumeId: string,
+  { address }: LinkOptions,
+  Replaces?: string,
+): Promise<{ readonly target: Target; readonly replaces: string | undefined }> {
+  const reply = await api.call(lockholm, 'GetVolumeConnection', { VolumeId, Replaces });
+  const target = {
+    host: reply.Host ?? withoutBrackets(api.endpoint.hostname),
+    port: reply.Port,
+    ...address,
+    identity: reply.Identity,
+    psk: Buffer.from(reply.PreSharedKey, 'hex'),
+    accessKeyId: api.accessKeyId,
   };
+  return { target, replaces: reply.Replaces };
 }
 
 export const withoutBrackets = (host: string): string => (host.startsWith('[') ? host.slice(1, -1) : host);

@@ -1,5 +1,5 @@
 /**
- * `lockholm volume revoke`: revokes a principal's pre-shared key for connecting to a volume, and closes its
+ * `lockholm volume revoke`: revokes a principal's pre-shared keys for connecting to a volume, and closes their
  * connections.
  */
 
@@ -13,7 +13,7 @@ import { print, printJson } from '../../terminal/output.ts';
 export function registerRevoke(volume: Command): void {
   const command = volume
     .command('revoke')
-    .description('Revoke a user’s or role’s connection key, and close its connections')
+    .description('Revoke a user’s or role’s connection keys, and close their connections')
     .argument('<volume>', 'the volume ID')
     .argument('<principal>', 'the ARN of the user or role')
     .addHelpText('after', '\nExit code 3: the volume host has not confirmed the revocation yet.');
@@ -24,8 +24,8 @@ export function registerRevoke(volume: Command): void {
     if (options.json) return printJson({ VolumeId, Principal, Pending });
     print(
       Pending
-        ? `The key of ${Principal} may work until the volume host is reached again. The server keeps trying.`
-        : `The key of ${Principal} is revoked. It can fetch a new one while it has lockholm:GetVolumeConnection.`,
+        ? `The keys of ${Principal} may work until the volume host is reached again. The server keeps trying.`
+        : `The keys of ${Principal} are revoked. It can fetch a new one while it has lockholm:GetVolumeConnection.`,
     );
   });
 }

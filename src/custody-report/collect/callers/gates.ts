@@ -8,7 +8,7 @@
 import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
 import type { KeyUsageType } from '@lockholm/base/aws/shapes/kms';
 import { type AccountId, HOME_REGION, rootArn } from '@lockholm/base/ids';
-import { type Disk, holdersOf } from '@lockholm/ebs';
+import { type Disk, holdersOf, type KeyHolder } from '@lockholm/ebs';
 import {
   arnOf,
   fixedKeyValues,
@@ -43,8 +43,11 @@ export interface Gate {
   readonly policy?: string | undefined;
   /** The grants, keyed by the grantee's account ID or unique ID. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
-  /** The ARNs of the users and roles that have a volume's connection key, which no policy can revoke. */
-  readonly holders?: readonly string[];
+  /**
+   * The principals whose connection key for a volume works. A key outlives its holder's access until the
+   * server has checked it and has reached the volume host.
+   */
+  readonly holders?: readonly KeyHolder[];
   /** The condition keys whose values the resource itself determines. */
   readonly keys?: FixedKeys;
   /** Whether only callers in the resource's own account can pass, regardless of the policy. */
@@ -271,6 +274,13 @@ export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, a
     admitsOwner: true,
   };
 }
+
+export const KEPT_CONNECTION_KEY =
+  'if it kept the connection key, until the volume host has stopped that key';
+
+/** Whether the user or role with this unique id and ARN is one of the gate's `holders`. */
+export const isHolder = ({ holders = [] }: Gate, { id, name }: { id: string; name: string }): boolean =>
+  holders.some((holder) => (holder.id === undefined ? holder.arn === name : holder.id === id));
 
 /** Returns the gates of the disks that may have content of `subject`. */
 export const relativeGates = (subject: Disk, relatives: readonly Disk[]): readonly Gate[] =>

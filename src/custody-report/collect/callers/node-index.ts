@@ -10,7 +10,7 @@ import { literalBeginning } from '@lockholm/policy/bounds';
 import type { CompiledPolicy } from '@lockholm/policy/compile';
 import { lowerCase } from '@lockholm/policy/pattern';
 import type { Attempt } from './access-path.ts';
-import type { Gate } from './gates.ts';
+import { type Gate, isHolder } from './gates.ts';
 import type { GatePolicy, PrincipalNode } from './steps.ts';
 
 /**
@@ -54,7 +54,7 @@ export class NodeIndex {
     const add = (nodes: readonly PrincipalNode[] = []): void => {
       for (const node of nodes) found.add(node);
     };
-    if (gate.holders?.length) add(this.#entities.filter(({ name }) => gate.holders?.includes(name)));
+    if (gate.holders?.length) add(this.#entities.filter((node) => isHolder(gate, node)));
     for (const name of policy.names) add(this.#byName.get(withoutSession(name)));
     for (const id of [...(gate.grants?.keys() ?? []), ...also]) add(this.#byName.get(`AWS:${id}`));
     for (const attempt of gate.attempts) {

@@ -15,7 +15,7 @@ import { limitsClaim } from '@lockholm/policy/open-trust';
 import { lowerCase } from '@lockholm/policy/pattern';
 import { type PrincipalMatch, principalName } from '@lockholm/policy/principal';
 import { type AccessStep, type Attempt, isRemoved, type Permit, type RemovedPermits } from './access-path.ts';
-import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
+import { ASSUME_WITH_TOKEN, FEDERATE, type Gate, isHolder, KEPT_CONNECTION_KEY } from './gates.ts';
 import { ASSUMED_TRUST, type EntityPolicies, unexaminedCondition } from './search-budget.ts';
 
 export interface PrincipalNode {
@@ -298,10 +298,18 @@ const ownerStep = ({ name }: PrincipalNode, { arn, attempts, conditions }: Gate)
 });
 
 /** Returns a step if the node has received the connection key of an attached volume. */
-function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep | undefined {
-  if (!holders?.includes(name)) return undefined;
-  const conditions = ['if it kept the connection key, until that is revoked or the volume is detached'];
-  return { from: name, to: arn, action: '', effect: 'reads', permits: [], conditions, isCertain: false };
+function holderStep(node: PrincipalNode, gate: Gate): AccessStep | undefined {
+  if (!isHolder(gate, node)) return undefined;
+  const conditions = [KEPT_CONNECTION_KEY];
+  return {
+    from: node.name,
+    to: gate.arn,
+    action: '',
+    effect: 'reads',
+    permits: [],
+    conditions,
+    isCertain: false,
+  };
 }
 
 /** Whether every condition that a trust policy puts on a token concerns one of its claims, such as `HOST:sub`. */

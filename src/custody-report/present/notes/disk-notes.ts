@@ -1,7 +1,7 @@
 import { factsOfKind } from '@lockholm/custody-rules/facts';
 import { UNENCRYPTED } from '@lockholm/custody-rules/names';
 import { namesOf } from '@lockholm/custody-rules/party-names';
-import { type Disk, holdersOf } from '@lockholm/ebs';
+import { type Disk, holdersOf, type KeyHolder, suspendedHoldersOf, untiedHoldersOf } from '@lockholm/ebs';
 import type { Circumstances, FoundSubject } from '../../evaluate/results.ts';
 
 /**
@@ -25,14 +25,9 @@ export function diskNotes(
   const wasClear =
     !materials.includes(UNENCRYPTED) &&
     factsOfKind(facts.facts, 'object').some(({ material }) => material === UNENCRYPTED);
-  const holders = holdersOf(disk.attachment);
   return [
     ...open,
-    ...(holders.length > 0
-      ? [
-          `A connection key was given to ${namesOf(holders)}. It works until lockholm volume revoke ends it or the volume is detached, whatever the policies say.`,
-        ]
-      : []),
+    ...connectionKeyNotes(disk),
     ...about(
       ({ id, pool }) => id !== disk.id && pool === disk.pool,
       (names) =>
@@ -50,5 +45,26 @@ export function diskNotes(
           `It is shared with account ${namesOf(disk.sharedWith)}${disk.dataKey ? ', which also needs permission to use its KMS key' : ''}.`,
         ]
       : []),
+  ];
+}
+
+function connectionKeyNotes({ attachment }: Disk): readonly string[] {
+  const about = (holders: readonly KeyHolder[], text: (names: string) => string) =>
+    holders.length > 0 ? [text(namesOf([...new Set(holders.map(({ arn }) => arn))]))] : [];
+  return [
+    ...about(
+      holdersOf(attachment),
+      (names) =>
+        `A connection key was given to ${names}. It stops within a minute after its holder loses access, if the server can reach its database and the volume host.`,
+    ),
+    ...about(
+      untiedHoldersOf(attachment),
+      (names) =>
+        `The connection key of ${names} is from before an upgrade, and does not end with an access key or session. To end it, run lockholm volume revoke.`,
+    ),
+    ...about(
+      suspendedHoldersOf(attachment),
+      (names) => `A connection key of ${names} is suspended. It works again if that access is restored.`,
+    ),
   ];
 }

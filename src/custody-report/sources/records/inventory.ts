@@ -152,6 +152,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'snapshot-checksum': 'key-material',
   'symmetric-default': 'key-material',
   'volume-attachment': 'key-material',
+  'volume-key-ended': 'key-material',
 };
 
 /**

@@ -4,6 +4,7 @@
  */
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { type Credentials, endProofOf } from '../end-proof.ts';
 import { Channel } from './channel.ts';
 import {
   handshakeFlags,
@@ -15,11 +16,9 @@ import {
   options,
 } from './protocol.ts';
 
-export interface NbdTarget {
+export interface NbdTarget extends Credentials {
   readonly host: string;
   readonly port: number;
-  readonly identity: string;
-  readonly psk: Buffer;
 }
 export interface OptionRequest {
   readonly code: number;
@@ -78,6 +77,13 @@ export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]):
   } finally {
     clearTimeout(deadline);
   }
+}
+
+/** Returns whether the host proves that the key was revoked, or that its attachment has ended. */
+export async function hasEnded(target: NbdTarget): Promise<boolean> {
+  const channel = await dial({ ...target, ...endProofOf(target) }, []).catch(() => undefined);
+  channel?.socket.destroy();
+  return channel !== undefined;
 }
 
 /**

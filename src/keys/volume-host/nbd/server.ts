@@ -135,14 +135,15 @@ export class NbdServer implements Observer, Disposable {
   }
 
   /**
-   * Runs the TLS handshake. Resolves once the client has authenticated with a key that has not been revoked.
+   * Runs the TLS handshake. Resolves once the client has authenticated with a key that is neither revoked
+   * nor suspended.
    */
   async #authenticate(socket: Socket): Promise<[Channel, Attachment]> {
     const handshake: { identity: string; claimed?: Holder | undefined; isDone?: true } = { identity: '' };
     const pskCallback = (_: unknown, identity: string): Buffer | null => {
       handshake.identity = identity;
       handshake.claimed = this.#attachments.findHolder(identity);
-      return handshake.claimed?.psk ?? null;
+      return handshake.claimed?.psk ?? this.#attachments.findEndProof(identity) ?? null;
     };
     const options = { isServer: true, secureContext: this.#context, pskCallback };
     const secure = new TLSSocket(socket, options);
