@@ -35,6 +35,7 @@ const MAY_ASK = [
   'ebs/direct/operations/complete-snapshot.ts',
   'ebs/direct/operations/put-snapshot-block.ts',
   'ebs/lifecycle/attachments.ts',
+  'ebs/lifecycle/holder-checks.ts',
   'lockholm-api/index.ts',
   's3/start.ts',
 ].map((prefix) => `src/${prefix}`);

@@ -1,6 +1,7 @@
 /**
  * Mounted ext4 file systems must come through every routine event whole, on a single server and on two nodes
- * with a volume host. After each event a file is written. At the end, all files are read over a new connection.
+ * with a volume host. After each event a file is written. At the end, all files are read over a new
+ * connection.
  */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
@@ -77,7 +78,7 @@ async function newUser(at: Deployment, UserName: string) {
   return { iam, allow, newKey };
 }
 
-/** Returns a session of an SSO user that expires in half a minute, because the sign-in is almost an hour old. */
+/** Returns an SSO session that expires in half a minute, because its sign-in is almost an hour old. */
 async function shortSession(at: Deployment): Promise<Credentials> {
   await send(at, 'iam:CreateOpenIDConnectProvider', { Url: `https://${ISSUER}`, ClientIDList: ['lockholm'] });
   const AssumeRolePolicyDocument = policyOf({

@@ -110,7 +110,7 @@ export interface Attachment {
   readonly nextKey?: number;
   /** The ARN of the holder of each key that 0.9.0 issued. An empty text stands for a key that no one got. */
   readonly keyHolders: readonly string[];
-  /** The keys that the volume host refuses for now. It ignores a list with a lower version than it has seen. */
+  /** The keys that the volume host refuses for now. The list with the highest version counts. */
   readonly suspension?: {
     readonly numbers: readonly number[];
     readonly version: number;

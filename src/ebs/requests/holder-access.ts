@@ -1,7 +1,7 @@
 /**
  * Decides whether the holder of a connection key may still use it, by repeating the checks of
- * GetVolumeConnection. Nothing is decrypted or written to the audit log, and the state of the KMS key does not
- * matter.
+ * GetVolumeConnection. Nothing is decrypted or written to the audit log, and the state of the KMS key does
+ * not matter.
  */
 
 import type { Caller, Target } from '@lockholm/base/aws/call';

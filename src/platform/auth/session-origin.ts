@@ -32,7 +32,7 @@ export async function originKeyOf(rows: Rows, caller: Caller): Promise<string | 
 /** Returns the id of the caller's user or role, or for a root user the id of its account. */
 export const sourceIdOf = ({ session, principalId }: Caller): string => session?.source || principalId;
 
-/** Returns the claims that record the origin of a session that `caller` creates for the principal `source`. */
+/** Returns the claims that record the origin of a session that `caller` creates for `source`. */
 export async function originClaims(
   rows: Rows,
   caller: Caller,

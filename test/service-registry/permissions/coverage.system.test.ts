@@ -25,9 +25,13 @@ const ADAPTERS = [
   's3/requests/permissions.ts',
 ];
 
+const REPEATED = 'It repeats the checks of GetVolumeConnection: see test/ebs/holders.system.test.ts.';
+
 /** The other files whose checks belong to no operation, each with the reason. */
 const OUTSIDE_OPERATIONS: Readonly<Record<string, string>> = {
   'ebs/operator/disclosure.ts': 'It decrypts volumes for a legal order, which is not a call of a tenant.',
+  'ebs/model/data-keys.ts': REPEATED,
+  'ebs/requests/holder-access.ts': REPEATED,
   's3/model/kms-errors.ts': 'It only translates the errors of calls that others make.',
   'iam/sts/operations/assumable-roles.ts':
     'It lists the roles for a sign-in. The call that assumes one is authorized by itself.',

@@ -147,8 +147,8 @@ export class Link {
   }
 
   /**
-   * Returns the target for the client's credentials, or undefined if the present key has ended. The link never
-   * continues after that, because another machine or a restore may have changed the volume in between.
+   * Returns the target for the client's credentials, or undefined if the present key has ended. The link
+   * never continues after that, because another machine or a restore may have changed the volume in between.
    */
   async #findSuccessor(api: ApiClient): Promise<Target | undefined> {
     const { identity } = this.#target;
@@ -174,7 +174,7 @@ export class Link {
   }
 }
 
-/** Fetches the volume's address and connection key. `replaces` is the identity that the server has checked. */
+/** Fetches the volume's address and connection key. `replaces` is what the server has checked. */
 async function findTarget(
   api: ApiClient,
   VolumeId: string,

@@ -1,6 +1,6 @@
 /**
- * `lockholm volume revoke`: revokes a principal's pre-shared keys for connecting to a volume, and closes their
- * connections.
+ * `lockholm volume revoke`: revokes a principal's pre-shared keys for connecting to a volume, and closes
+ * their connections.
  */
 
 import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
