@@ -14,6 +14,8 @@ import { Connections } from './cloudhsm/connections.ts';
 import { Credentials } from './cloudhsm/credentials.ts';
 import { disconnectStore } from './cloudhsm/disconnect.ts';
 import { dropOrphan } from './cloudhsm/erase-key.ts';
+import { connectionFailure } from './cloudhsm/failures.ts';
+import { rotatePassword } from './cloudhsm/rotate-password.ts';
 import type { StoreParts } from './cloudhsm/stores.ts';
 import { XksProxies } from './external/proxies.ts';
 import type { Network } from './external/transport.ts';
@@ -38,7 +40,7 @@ export function bindKeyStores({ rows, engine, clusters, warn, network, ...parts 
     timers,
     warn,
   };
-  connections.refused = (store, refusal) => markPasswordRefused(store, refusal, stores);
+  connections.refused = (store, refusal) => markPasswordRefused(store, connectionFailure([refusal]), stores);
   const proxies = new XksProxies({ engine, network, clock: parts.clock, warn });
   return { keyStores, stores, proxies, backend: hsmBackend({ connections, credentials, warn }) };
 }
@@ -47,7 +49,10 @@ export type BoundKeyStores = ReturnType<typeof bindKeyStores>;
 /** Returns the handlers, by job kind, for the jobs of key stores. */
 export const keyStoreJobs = (parts: StoreParts, { keys }: Kms) =>
   handlersOf<StoreJobs>({
-    'connect-key-store': { destructive: false, run: (job) => connectStore(job, parts) },
+    'connect-key-store': {
+      destructive: false,
+      run: (job) => ('replaces' in job ? rotatePassword(job, parts) : connectStore(job, parts)),
+    },
     // A `destructive` job cannot be undone, and so is held back after a jump of the system clock. This job
     // need not wait, because a request triggers the disconnect, and not a date.
     'disconnect-key-store': { destructive: false, run: (job) => disconnectStore(job, parts) },

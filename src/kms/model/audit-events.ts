@@ -16,6 +16,8 @@ export type KmsEvent = ServiceEvent<
   | 'CustomKeyStoreConnected'
   | 'CustomKeyStoreConnectionFailed'
   | 'CustomKeyStoreDisconnected'
+  | 'CustomKeyStorePasswordRotating'
+  | 'CustomKeyStorePasswordRotated'
 >;
 
 export type ServiceEvents = EventsOf<KmsEvent['name']>;

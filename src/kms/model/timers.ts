@@ -32,6 +32,11 @@ export interface AttemptTimer extends StoreTimer {
   readonly attempt: string;
 }
 
+export interface PasswordTimer extends AttemptTimer {
+  /** When the passwords to replace were created. The job does nothing if the store has another one. */
+  readonly replaces: readonly number[];
+}
+
 export interface OrphanTimer extends StoreTimer {
   readonly keyId: string;
   /**
@@ -63,7 +68,7 @@ export interface KeyJobs {
 }
 
 export interface StoreJobs {
-  'connect-key-store': AttemptTimer;
+  'connect-key-store': AttemptTimer | PasswordTimer;
   'disconnect-key-store': AttemptTimer;
   [DROP_ORPHAN]: OrphanTimer;
 }
@@ -109,6 +114,9 @@ export const timers = {
   /** Schedules the next try to connect the store, for its current `attempt`. */
   connectAt: (store: KeyStoreRecord, due: number) =>
     schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
+  /** Schedules the next try to replace the password of a connected store. */
+  rotatePasswordAt: (store: KeyStoreRecord, replaces: readonly number[], due: number) =>
+    schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt, replaces }, due),
   disconnectAt: (store: KeyStoreRecord, due: number) =>
     schedule('disconnect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
   /** Schedules the erasure of deleted rows, which makes them unrecoverable from the database's files. */

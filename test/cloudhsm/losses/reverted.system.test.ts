@@ -161,9 +161,6 @@ test('no call fails while one of two HSMs is replaced, and the password of KMS c
   const site = await start(t, 'the server');
   const key = await site.createKey();
   await losses['one HSM is altered'](site);
-  const countChanges = async () =>
-    (await site.succeed(`lockholm hsm audit list ${site.asAdmin} --json`)).split('CHANGE_PASSWORD').length;
-  const before = await countChanges();
 
   let isRestoring = true;
   const restored = recover(site).finally(() => (isRestoring = false));
@@ -173,6 +170,7 @@ test('no call fails while one of two HSMs is replaced, and the password of KMS c
   };
   await Promise.all([restored, use(), use()]);
   assert.deepEqual([...results], [true]);
-  assert.equal(await countChanges(), before + 1);
+  const log = await site.succeed(`lockholm hsm audit list ${site.asAdmin}`);
+  assert.match(log, /REMOVE_MEMBER.*CHANGE_PASSWORD +\w+ +kmsuser/s);
   assert.ok(await site.decrypts(await site.createKey()));
 });

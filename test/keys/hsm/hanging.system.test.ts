@@ -31,7 +31,7 @@ const found = { id: clusterId, state: 'ACTIVE', trustAnchor, clusterCertificateF
 const ignore = () => undefined;
 const pool = new StorePool({
   store,
-  password,
+  passwords: async () => [['current', password]],
   clusters: { find: async () => found, ...WITHOUT_BACKUPS },
   warn: ignore,
   refused: ignore,

@@ -54,7 +54,9 @@ export const clusterOf = (...hsms: readonly HsmMember[]): HsmClusters => ({
 export const parts = {
   ...kms.stores,
   clusters: clusterOf(member('a'), member('b')),
-  credentials: withFaults(kms.stores.credentials, { password: async () => 'secret' }),
+  credentials: withFaults(kms.stores.credentials, {
+    passwords: async () => [['current', 'secret'] as const],
+  }),
 };
 
 /** Makes each connection to an HSM succeed. `answer` gets its calls, and may leave a login to the default. */
@@ -79,7 +81,8 @@ export function answerAsHsms(
 }
 
 export function openPool(t: TestContext, clusters = parts.clusters, warn = parts.warn): StorePool {
-  const pool = new StorePool({ store, clusters, password: 'secret', warn, refused: assert.ifError });
+  const passwords = async () => [['current', 'secret'] as const];
+  const pool = new StorePool({ store, clusters, passwords, warn, refused: assert.ifError });
   t.after(() => pool.close());
   return pool;
 }

@@ -249,7 +249,7 @@ test('a store fails if an administrator changes its password', async () => {
   await store.setPassword('changed-by-admin');
   const { code, message } = await kms.error('Encrypt', { KeyId, Plaintext: Buffer.from('x') });
   assert.equal(code, 'KMSInvalidStateException');
-  assert.match(message, /password is wrong|log in first/);
+  assert.match(message, /none of the stored passwords|log in first/);
   assert.equal((await store.settles(id, 'FAILED')).ConnectionErrorCode, 'INVALID_CREDENTIALS');
   // Wrong passwords delay other logins, and a restart of the server would retry connected stores.
   const tried = await failures();

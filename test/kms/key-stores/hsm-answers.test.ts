@@ -7,13 +7,14 @@ import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { hsmBackend } from '../../../src/kms/key-stores/cloudhsm/backend.ts';
 import { markPasswordRefused } from '../../../src/kms/key-stores/cloudhsm/connect.ts';
 import { Connections } from '../../../src/kms/key-stores/cloudhsm/connections.ts';
-import { NotConnected } from '../../../src/kms/key-stores/cloudhsm/failures.ts';
+import { connectionFailure, NotConnected } from '../../../src/kms/key-stores/cloudhsm/failures.ts';
 import { findLogin } from '../../../src/kms/key-stores/cloudhsm/find-login.ts';
 import type { HsmMaterial } from '../../../src/kms/model/backend.ts';
 import type { KeyStoreRecord } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { keyStoreRowId, keyStoreTable } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { newCall } from '../../support/calls.ts';
 import { withFaults } from '../../support/faults.ts';
+import { waitFor } from '../../support/polling.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { answerAsHsms, clusterOf, member, openPool, parts, store } from './connected-store.ts';
 
@@ -80,22 +81,47 @@ test('an HSM whose machine is refused is not dialled', async () => {
 const save = (change: Partial<KeyStoreRecord> = {}) =>
   overwriteRow(parts.rows, keyStoreTable.name, keyStoreRowId(store, store.id), { ...store, ...change });
 
-test('calls share one pool of logins, and get none if the store is disconnected while they wait', async (t) => {
+test('calls share one pool of logins, and get none once the store is disconnected', async (t) => {
   await save();
-  let whileWaiting = async (): Promise<void> => undefined;
-  const credentials = withFaults(parts.credentials, { password: () => whileWaiting().then(() => 'secret') });
-  const connections = new Connections({ ...parts, clusters: clusterOf(), credentials });
+  const connections = new Connections({ ...parts, clusters: clusterOf() });
   t.after(() => connections.stop());
   const [first, second] = await Promise.all([connections.pool(store), connections.pool(store)]);
   assert.ok(first === second && first === connections.pool(store));
-  connections.close(store);
-  whileWaiting = () => save({ state: 'DISCONNECTING', attempt: 'second' });
-  await assert.rejects(async () => connections.pool(store), NotConnected);
+  await save({ state: 'DISCONNECTING', attempt: 'second' });
   await assert.rejects(async () => connections.pool(store), NotConnected);
   await assert.rejects(
     first.run(async () => undefined),
     NotConnected,
   );
+});
+
+test('a pool does not log in with the password of a later connection', async (t) => {
+  await save();
+  const calls: string[] = [];
+  const { close } = answerAsHsms(t, async (_hsmId, name) => void calls.push(name));
+  const passwords = () => save({ attempt: 'second' }).then(() => [['current', 'later'] as const]);
+  const credentials = withFaults(parts.credentials, { passwords });
+  const connections = new Connections({ ...parts, clusters: clusterOf(member('a')), credentials });
+  t.after(() => connections.stop());
+  await connections.pool(store);
+  await waitFor('the end of the attempt', () => close.mock.callCount() > 0);
+  assert.deepEqual(calls, []);
+});
+
+test('a login that is refused while the password changes is repeated with the new one', async (t) => {
+  await save();
+  let password = 'old';
+  answerAsHsms(t, async () => {
+    if (password === 'new') return undefined;
+    password = 'new';
+    throw new HsmError('wrong-credential', 'no');
+  });
+  const credentials = withFaults(parts.credentials, {
+    passwords: async () => [['current', password] as const],
+  });
+  const connections = new Connections({ ...parts, clusters: clusterOf(member('a')), credentials });
+  t.after(() => connections.stop());
+  assert.equal(await (await connections.pool(store)).run(async ({ hsmId }) => hsmId), 'a');
 });
 
 test('a refused password fails the store, unless it has been disconnected or reconnected since', async () => {
@@ -105,7 +131,10 @@ test('a refused password fails the store, unless it has been disconnected or rec
     [{ state: 'DISCONNECTING' }, 'DISCONNECTING'],
   ] as const) {
     await save(change);
-    await markPasswordRefused(store, new HsmError('wrong-credential', 'no'), { ...parts, warn: assert.fail });
+    await markPasswordRefused(store, connectionFailure([new HsmError('wrong-credential', 'no')]), {
+      ...parts,
+      warn: assert.fail,
+    });
     assert.equal((await parts.keyStores.get(store, store.id))?.value.state, state);
   }
 });

@@ -89,6 +89,50 @@ test('calls succeed while one HSM is killed, and use both once it is unlocked', 
   await store.cluster.live(first, second.plan.hsmId);
 });
 
+async function storedPasswords(): Promise<readonly string[]> {
+  const { keyStores, credentials } = store.kms.stores;
+  const [{ value } = assert.fail()] = await Array.fromAsync(keyStores.everywhere());
+  return (await credentials.passwords(value)).map(([, password]) => password);
+}
+
+/** Runs the background jobs, with time passing between the runs, until the condition holds. */
+const runJobsUntil = (what: string, isDone: () => boolean | Promise<boolean>) =>
+  waitFor(what, async () => {
+    store.kms.clock.time += 30_000;
+    await store.kms.runJobs();
+    return isDone();
+  });
+
+test('calls succeed while the password is rotated, which ends only once every HSM has the new one', async () => {
+  const [first, second] = store.hsms;
+  assert.ok(first && second);
+  const [old = ''] = await storedPasswords();
+  const running = load();
+  await second.kill();
+  let answer: object | undefined;
+  const rotated = store.kms
+    .call('ConnectCustomKeyStore', { CustomKeyStoreId: id, RotatePassword: true })
+    .then((output) => (answer = output));
+  await runJobsUntil('the new password', async () => (await storedPasswords()).length === 2);
+  await running.reaches(running.done.length + 200);
+  await assert.rejects(store.cluster.login(first, { user: 'kmsuser', password: old }), {
+    code: 'wrong-credential',
+  });
+  assert.equal(answer, undefined);
+
+  await second.start();
+  await store.cluster.unlock(second);
+  await store.cluster.pair(first, second);
+  await store.cluster.live(first, second.plan.hsmId);
+  await runJobsUntil('the end of the rotation', async () => !(await storedPasswords()).includes(old));
+  assert.deepEqual(await rotated, { PasswordRotated: true });
+  await running.reaches(running.done.length + 200);
+  assert.deepEqual(
+    (await running.stop()).filter(({ code }) => code !== undefined),
+    [],
+  );
+});
+
 test('calls to an HSM that hangs go to the other one', async () => {
   const [first] = store.hsms;
   assert.ok(first);

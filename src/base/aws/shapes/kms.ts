@@ -22,9 +22,12 @@ export interface CancelKeyDeletionResponse {
 
 export interface ConnectCustomKeyStoreRequest {
   readonly CustomKeyStoreId: string;
+  readonly RotatePassword?: boolean | undefined;
 }
 
-export type ConnectCustomKeyStoreResponse = Readonly<Record<string, never>>;
+export interface ConnectCustomKeyStoreResponse {
+  readonly PasswordRotated?: boolean | undefined;
+}
 
 export interface CreateAliasRequest {
   readonly AliasName: string;
@@ -301,7 +304,9 @@ export interface DeleteAliasRequest {
   readonly AliasName: string;
 }
 
-export type DeleteCustomKeyStoreRequest = ConnectCustomKeyStoreRequest;
+export interface DeleteCustomKeyStoreRequest {
+  readonly CustomKeyStoreId: string;
+}
 
 export type DeleteCustomKeyStoreResponse = Readonly<Record<string, never>>;
 
@@ -406,7 +411,7 @@ export type DisableKeyRequest = CancelKeyDeletionRequest;
 
 export type DisableKeyRotationRequest = CancelKeyDeletionRequest;
 
-export type DisconnectCustomKeyStoreRequest = ConnectCustomKeyStoreRequest;
+export type DisconnectCustomKeyStoreRequest = DeleteCustomKeyStoreRequest;
 
 export type DisconnectCustomKeyStoreResponse = Readonly<Record<string, never>>;
 
@@ -974,13 +979,19 @@ const cancelKeyDeletionResponse: StructureShape = {
 
 const customKeyStoreIdType: Shape = { type: 'string', min: 1, max: 64 };
 
+const nullableBooleanType: Shape = { type: 'boolean' };
+
 const connectCustomKeyStoreRequest: StructureShape = {
   type: 'structure',
-  members: { CustomKeyStoreId: customKeyStoreIdType },
+  members: { CustomKeyStoreId: customKeyStoreIdType, RotatePassword: nullableBooleanType },
   required: ['CustomKeyStoreId'],
 };
 
-const connectCustomKeyStoreResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const connectCustomKeyStoreResponse: StructureShape = {
+  type: 'structure',
+  members: { PasswordRotated: nullableBooleanType },
+  required: [],
+};
 
 const aliasNameType: Shape = { type: 'string', min: 1, max: 256, pattern: '^[a-zA-Z0-9:/_-]+$' };
 
@@ -1132,8 +1143,6 @@ const grantConstraints: StructureShape = {
 const grantTokenType: Shape = { type: 'string', min: 1, max: 8192, sensitive: true };
 
 const grantTokenList: Shape = { type: 'list', member: grantTokenType, min: 0, max: 10 };
-
-const nullableBooleanType: Shape = { type: 'boolean' };
 
 const servicePrincipalType: Shape = {
   type: 'string',
@@ -1478,6 +1487,14 @@ const deleteAliasRequest: StructureShape = {
   members: { AliasName: aliasNameType },
   required: ['AliasName'],
 };
+
+const deleteCustomKeyStoreRequest: StructureShape = {
+  type: 'structure',
+  members: { CustomKeyStoreId: customKeyStoreIdType },
+  required: ['CustomKeyStoreId'],
+};
+
+const deleteCustomKeyStoreResponse: StructureShape = { type: 'structure', members: {}, required: [] };
 
 const deleteImportedKeyMaterialRequest: StructureShape = {
   type: 'structure',
@@ -2416,8 +2433,8 @@ export const operations = {
   DeleteAlias: op<DeleteAliasRequest, void>('DeleteAlias', deleteAliasRequest, null),
   DeleteCustomKeyStore: op<DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse>(
     'DeleteCustomKeyStore',
-    connectCustomKeyStoreRequest,
-    connectCustomKeyStoreResponse,
+    deleteCustomKeyStoreRequest,
+    deleteCustomKeyStoreResponse,
   ),
   DeleteImportedKeyMaterial: op<DeleteImportedKeyMaterialRequest, DeleteImportedKeyMaterialResponse>(
     'DeleteImportedKeyMaterial',
@@ -2447,8 +2464,8 @@ export const operations = {
   ),
   DisconnectCustomKeyStore: op<DisconnectCustomKeyStoreRequest, DisconnectCustomKeyStoreResponse>(
     'DisconnectCustomKeyStore',
-    connectCustomKeyStoreRequest,
-    connectCustomKeyStoreResponse,
+    deleteCustomKeyStoreRequest,
+    deleteCustomKeyStoreResponse,
   ),
   EnableKey: op<EnableKeyRequest, void>('EnableKey', cancelKeyDeletionRequest, null),
   EnableKeyRotation: op<EnableKeyRotationRequest, void>('EnableKeyRotation', enableKeyRotationRequest, null),
@@ -2577,7 +2594,7 @@ export const operations = {
   UpdateCustomKeyStore: op<UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse>(
     'UpdateCustomKeyStore',
     updateCustomKeyStoreRequest,
-    connectCustomKeyStoreResponse,
+    deleteCustomKeyStoreResponse,
   ),
   UpdateKeyDescription: op<UpdateKeyDescriptionRequest, void>(
     'UpdateKeyDescription',

@@ -46,6 +46,18 @@ export async function connectStore(
 }
 
 /**
+ * Has KMS replace its password without an interruption. Returns false if that is not possible, because the
+ * store is not connected, or the HSMs refuse its present password.
+ */
+export async function rotatePassword(api: ApiClient, store: DescribedKeyStore): Promise<boolean> {
+  const { CustomKeyStoreId, ConnectionState } = store;
+  if (ConnectionState !== 'CONNECTED') return false;
+  showStep('Replacing the password with which KMS logs in to the HSMs');
+  const answer = await api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId, RotatePassword: true });
+  return answer.PasswordRotated === true;
+}
+
+/**
  * Sets a new password for `kmsuser`, the HSM user as which KMS logs in. Passes that password to KMS, and
  * waits until the store is connected.
  */

@@ -32,7 +32,7 @@ import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { activateHsms, type HsmActivation, unlockHsms } from './activate-hsms.ts';
-import { reconnectStore } from './connect.ts';
+import { reconnectStore, rotatePassword } from './connect.ts';
 import type { MachineOptions } from './machine-options.ts';
 import { giveUpText, isInBackup, lackText, revertedText, withoutFileText } from './missing-keys.ts';
 import type { OpenedBackup } from './open-backup.ts';
@@ -85,7 +85,10 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     }
     const secretsAdvice = await recordSecrets(plan, options);
     const reconnect = async (): Promise<void> => {
-      if (name !== undefined && progress.reconnects)
+      if (name === undefined || !progress.reconnects) return;
+      // HSMs from a backup may have an earlier password, which only an administrator can replace.
+      const isFromBackup = backup !== undefined || progress.isRestored;
+      if (isFromBackup || !(await rotatePassword(api, await requireStore(api, name))))
         await reconnectStore(api, await requireStore(api, name), asAdmin);
     };
     await runTogether([() => activateHsms(opening), reconnect, () => addHsms(opening, progress.hsms)]);
@@ -164,7 +167,7 @@ async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<voi
 }
 
 /**
- * Whether the store must be reconnected with a new password for KMS's HSM user, `kmsuser`. A restored backup
+ * Whether the store needs a new password for KMS's HSM user, `kmsuser`. A restored backup
  * may have an outdated password, and a lost HSM could leak the current password. A store that its tenant
  * disconnected stays disconnected.
  */

@@ -66,7 +66,7 @@ export interface RestorePlan extends Omit<Diagnosis, 'needsBackup'> {
 export interface Progress {
   /** The number of HSMs that the cluster should have. */
   readonly hsms: number;
-  /** Whether the key store must be reconnected with a new password. */
+  /** Whether the key store needs a new password. */
   readonly reconnects: boolean;
   /** Set once an HSM has been created from a backup. */
   readonly isRestored?: boolean;

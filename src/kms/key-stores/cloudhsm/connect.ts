@@ -7,11 +7,11 @@
  * valid, and the next attempt finds out which.
  */
 
-import type { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { KmsEvent } from '../../model/audit-events.ts';
 import {
+  type CredentialRow,
   dropCredentials,
   holdsCredential,
   isConnected,
@@ -22,7 +22,7 @@ import {
   type StoredKeyStore,
 } from '../../model/cloudhsm-key-store.ts';
 import type { AttemptTimer } from '../../model/timers.ts';
-import { type ConnectionFailure, connectionFailure, noCredential } from './failures.ts';
+import { type ConnectionFailure, noCredential } from './failures.ts';
 import { findLogin } from './find-login.ts';
 import type { Login } from './login.ts';
 import type { StoreParts } from './stores.ts';
@@ -44,7 +44,7 @@ export async function connectStore(timer: AttemptTimer, parts: StoreParts): Prom
   const found = await findLogin(store, parts, true);
   if ('failure' in found) return fail(stored, found.failure, parts);
   try {
-    if (found.with === 'current') await setNewPassword(found.login, store, parts);
+    if (found.with === 'current') await setNewPassword(found.login, store, 'CustomKeyStoreConnecting', parts);
     await finish(timer, found.login.hsmId, parts);
   } finally {
     found.login.connection.close();
@@ -64,35 +64,48 @@ async function findConnectingStore(
   return waits && stored.value.attempt === attempt ? stored : undefined;
 }
 
-async function setNewPassword(login: Login, store: KeyStoreRecord, parts: StoreParts): Promise<void> {
+/** Saves a new password as `next`, with the audit event `event`, and sets it in the HSMs. */
+export async function setNewPassword(
+  login: Login,
+  store: KeyStoreRecord,
+  event: KmsEvent['name'],
+  parts: StoreParts,
+): Promise<void> {
   const { rows, credentials } = parts;
   const kept = await credentials.find(store, 'next');
   const next = kept ?? (await credentials.create(store));
   if (kept === undefined) {
     const change = await putCredential(rows, store, 'next', next);
-    await commitWithStoreEvent(store, 'CustomKeyStoreConnecting', change, { hsmId: login.hsmId }, parts);
+    await commitWithStoreEvent(store, event, change, { hsmId: login.hsmId }, parts);
   }
   const password = await credentials.open(store, next);
   await login.connection.call('changePassword', { user: KMS_USER, password });
 }
 
 async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Promise<void> {
-  const { rows, credentials, connections } = parts;
   const stored = await findConnectingStore(timer, parts);
-  const next = stored && (await credentials.find(stored.value, 'next'));
+  const next = stored && (await parts.credentials.find(stored.value, 'next'));
   // Stop if the store was disconnected meanwhile. The disconnect job then tries both stored passwords.
   if (stored === undefined || next === undefined) return;
+  const change = await connectWith(stored, next, parts);
+  await commitWithStoreEvent(stored.value, 'CustomKeyStoreConnected', change, { hsmId }, parts);
+  void parts.connections.warm();
+}
+
+/** Returns the change after which the store is connected, and `next` is its only password. */
+export async function connectWith(
+  stored: StoredKeyStore,
+  next: CredentialRow,
+  { rows, timers, clock }: StoreParts,
+): Promise<RowsChange> {
   const { error: _, ...store } = stored.value;
   const credential = { state: 'own', since: next.created } as const;
-  const connected: KeyStoreRecord = { ...store, state: 'CONNECTED', credential };
-  const change = joinChanges(
-    replaceKeyStore(stored, connected),
+  return joinChanges(
+    replaceKeyStore(stored, { ...store, state: 'CONNECTED', credential }),
     await putCredential(rows, store, 'current', next),
     await dropCredentials(rows, store, ['next']),
-    parts.timers.eraseAt(parts.clock.now()),
+    timers.eraseAt(clock.now()),
   );
-  await commitWithStoreEvent(store, 'CustomKeyStoreConnected', change, { hsmId }, parts);
-  void connections.warm();
 }
 
 /**
@@ -101,13 +114,13 @@ async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Pr
  */
 export async function markPasswordRefused(
   { account, region, id, attempt }: KeyStoreRecord,
-  refusal: HsmError,
+  failure: ConnectionFailure,
   parts: StoreParts,
 ): Promise<void> {
   try {
     const stored = await parts.keyStores.get({ account, region }, id);
     if (stored === undefined || !isConnected(stored.value) || stored.value.attempt !== attempt) return;
-    await fail(stored, connectionFailure([refusal]), parts);
+    await fail(stored, failure, parts);
     parts.connections.close(stored.value);
   } catch (error) {
     parts.warn('a key store that the HSMs refuse could not be marked as failed', { store: id, error });

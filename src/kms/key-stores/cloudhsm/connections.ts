@@ -29,7 +29,6 @@ export class Connections {
   refused: (store: KeyStoreRecord, refusal: HsmError) => Promise<void> = async () => undefined;
   readonly #parts: ConnectionParts;
   readonly #pools = new Map<string, StorePool>();
-  readonly #opening = new Map<string, Promise<StorePool>>();
   /** The stores for which `refused` is running. */
   readonly #ending = new Set<KeyStoreRecord>();
   #stopped = false;
@@ -49,7 +48,7 @@ export class Connections {
   async warm(): Promise<void> {
     try {
       for await (const { value } of this.#parts.keyStores.everywhere())
-        if (isConnected(value)) await this.#poolOf(value, value);
+        if (await this.#isCurrent(value)) this.#poolOf(value, value);
     } catch (error) {
       if (!this.#stopped) this.#parts.warn('key stores could not be connected at startup', { error });
     }
@@ -59,9 +58,7 @@ export class Connections {
   async closeEnded(): Promise<void> {
     for (const pool of [...this.#pools.values()]) {
       const { store } = pool;
-      const now = (await this.#parts.keyStores.get(store, store.id))?.value;
-      const isCurrent = now !== undefined && isConnected(now) && now.attempt === pool.attempt;
-      if (!isCurrent && this.#pools.get(nameOf(store)) === pool) this.close(store);
+      if (!(await this.#isCurrent(store)) && this.#pools.get(nameOf(store)) === pool) this.close(store);
     }
   }
 
@@ -76,7 +73,13 @@ export class Connections {
     this.#pools.clear();
   }
 
-  #poolOf(name: StoreName, store: KeyStoreRecord | undefined): StorePool | Promise<StorePool> {
+  /** Whether the store is still connected, by the same attempt. */
+  async #isCurrent(store: KeyStoreRecord): Promise<boolean> {
+    const now = (await this.#parts.keyStores.get(store, store.id))?.value;
+    return now !== undefined && isConnected(now) && now.attempt === store.attempt;
+  }
+
+  #poolOf(name: StoreName, store: KeyStoreRecord | undefined): StorePool {
     if (store === undefined || !isConnected(store) || this.#stopped) {
       this.close(name);
       throw new NotConnected();
@@ -87,26 +90,18 @@ export class Connections {
     return this.#open(store);
   }
 
-  #open(store: KeyStoreRecord): Promise<StorePool> {
-    const id = `${nameOf(store)}/${store.attempt}`;
-    const known = this.#opening.get(id);
-    if (known !== undefined) return known;
-    const opening = this.#make(store).finally(() => this.#opening.delete(id));
-    this.#opening.set(id, opening);
-    return opening;
-  }
-
-  async #make(store: KeyStoreRecord): Promise<StorePool> {
+  #open(store: KeyStoreRecord): StorePool {
     const { credentials, clusters, warn } = this.#parts;
-    const password = await credentials.password(store, 'current');
-    // Reread the store, which may have been disconnected meanwhile.
-    const now = await this.#parts.keyStores.get(store, store.id);
-    if (password === undefined || now?.value.attempt !== store.attempt || this.#stopped)
-      throw new NotConnected();
+    const passwords = async () => {
+      const stored = await credentials.passwords(store);
+      // An outdated pool must not use the password of a later connection, whose first login is exclusive.
+      if (!(await this.#isCurrent(store))) throw new NotConnected();
+      return stored;
+    };
     const refused = (refusal: HsmError) => void this.#end(store, refusal);
     // A job on the leader node may open the pool, but the pool must keep working after that node stops being
     // the leader. So create it outside the context of the leader's term.
-    const pool = outsideTerm(() => new StorePool({ store, clusters, password, warn, refused }));
+    const pool = outsideTerm(() => new StorePool({ store, clusters, passwords, warn, refused }));
     this.#pools.set(nameOf(store), pool);
     return pool;
   }

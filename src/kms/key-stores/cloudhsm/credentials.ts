@@ -17,6 +17,8 @@ import {
 
 type StoreName = AccountRegion & { readonly id: string };
 
+export type Password = readonly [CredentialName, string];
+
 /**
  * Encrypts (`seal`), loads and decrypts (`open`) passwords. It does not write to the database: callers commit
  * the encrypted values (tokens).
@@ -60,5 +62,22 @@ export class Credentials {
   async password(store: StoreName, name: CredentialName): Promise<string | undefined> {
     const row = await this.find(store, name);
     return row && this.open(store, row);
+  }
+
+  /**
+   * Returns the stored passwords, newest first. There are two while the password is being changed. The read
+   * bypasses the cache, because another node may have just changed the password in the HSMs.
+   */
+  async passwords(store: StoreName): Promise<readonly Password[]> {
+    const names = ['next', 'current'] as const;
+    const rows = await this.#rows.getTogether(
+      names.map((name) => [credentialTable, credentialRowId(store, name)] as const),
+    );
+    const passwords: Password[] = [];
+    for (const name of names) {
+      const row = rows.find(({ id }) => id === credentialRowId(store, name));
+      if (row !== undefined) passwords.push([name, await this.open(store, row.value)]);
+    }
+    return passwords;
   }
 }

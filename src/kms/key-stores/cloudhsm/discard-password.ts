@@ -11,8 +11,9 @@ import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { PasswordStatement } from '@lockholm/keys/hsm/protocol/receipts';
 import { type DiscardedCredential, type KeyStoreRecord, KMS_USER } from '../../model/cloudhsm-key-store.ts';
 import type { HsmMember } from '../../model/hsm-clusters.ts';
+import type { Password } from './credentials.ts';
 import { isRefusal } from './failures.ts';
-import { logInTo, type Password, storedPasswords } from './find-login.ts';
+import { logInTo } from './find-login.ts';
 import type { Login } from './login.ts';
 import { readStoreReceipt } from './receipt.ts';
 import type { StoreParts } from './stores.ts';
@@ -43,7 +44,7 @@ export async function discardPasswordAtRemaining(
   { clusters, credentials }: StoreParts,
 ): Promise<DiscardedCredential> {
   const members = await findPasswordHolders(store, clusters);
-  const passwords = await storedPasswords(store, credentials);
+  const passwords = await credentials.passwords(store);
   const later = [...(credential.later ?? [])];
   const notReached: string[] = [];
   for (const hsm of members.filter(({ id }) => credential.notReached.includes(id))) {

@@ -4,7 +4,7 @@ import { retry } from '@lockholm/base/scheduling/retry';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { CredentialName, KeyStoreRecord } from '../../model/cloudhsm-key-store.ts';
 import type { HsmClusters, HsmMember } from '../../model/hsm-clusters.ts';
-import type { Credentials } from './credentials.ts';
+import type { Credentials, Password } from './credentials.ts';
 import { type ConnectionFailure, connectionFailure, isRefusal, noCluster, noHsm } from './failures.ts';
 import { connectToHsm, type Login, logIn } from './login.ts';
 
@@ -19,8 +19,6 @@ interface StoredLogin {
   readonly with: CredentialName;
 }
 export type FoundLogin = StoredLogin | { readonly failure: ConnectionFailure };
-
-export type Password = readonly [CredentialName, string];
 
 /**
  * An exclusive login (`alone`) fails while another client is logged in as the same user. It is retried,
@@ -41,7 +39,7 @@ export async function findLogin(
   const cluster = await clusters.find(store, store.clusterId);
   if (cluster === undefined) return { failure: noCluster };
   if (cluster.hsms.length === 0) return { failure: noHsm };
-  const passwords = await storedPasswords(store, credentials);
+  const passwords = await credentials.passwords(store);
   const errors: HsmError[] = [];
   for (const hsm of cluster.hsms) {
     try {
@@ -53,19 +51,6 @@ export async function findLogin(
     }
   }
   return { failure: connectionFailure(errors) };
-}
-
-/** Returns the stored passwords, newest first. There can be two if a password change was interrupted. */
-export async function storedPasswords(
-  store: KeyStoreRecord,
-  credentials: Credentials,
-): Promise<readonly Password[]> {
-  const passwords: Password[] = [];
-  for (const name of ['next', 'current'] as const) {
-    const password = await credentials.password(store, name);
-    if (password !== undefined) passwords.push([name, password]);
-  }
-  return passwords;
 }
 
 /**
@@ -80,15 +65,24 @@ export async function logInTo(
 ): Promise<StoredLogin> {
   const connection = await connectToHsm(hsm, store);
   try {
-    for (const [name, password] of passwords) {
-      const login = await logInIfCorrect(connection, password, alone);
-      if (login !== undefined) return { login, with: name };
-    }
-    throw new HsmError('wrong-credential', 'the HSM accepts none of the stored passwords');
+    return await logInWithAny(connection, passwords, alone);
   } catch (error) {
     connection.close();
     throw error;
   }
+}
+
+/** Logs in with the first password that the HSM accepts. Rejects with HsmError. */
+export async function logInWithAny(
+  connection: Login['connection'],
+  passwords: readonly Password[],
+  alone: boolean,
+): Promise<StoredLogin> {
+  for (const [name, password] of passwords) {
+    const login = await logInIfCorrect(connection, password, alone);
+    if (login !== undefined) return { login, with: name };
+  }
+  throw new HsmError('wrong-credential', 'the HSM accepts none of the stored passwords');
 }
 
 async function logInIfCorrect(

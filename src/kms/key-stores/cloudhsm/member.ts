@@ -3,11 +3,14 @@
  * backoff.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { exponentialBackoff } from '@lockholm/base/scheduling/retry';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { HsmMember } from '../../model/hsm-clusters.ts';
+import type { Password } from './credentials.ts';
 import { isRefusal } from './failures.ts';
-import { connectToHsm, type Login, logIn, type Trusted } from './login.ts';
+import { logInWithAny } from './find-login.ts';
+import { connectToHsm, type Login, type Trusted } from './login.ts';
 
 const pauseAfter = exponentialBackoff(100, 1_000);
 /**
@@ -29,7 +32,7 @@ export class Member {
   /** The reason why there is no login. */
   failure: HsmError | undefined;
   readonly #trusted: Trusted;
-  readonly #password: string;
+  readonly #passwords: () => Promise<readonly Password[]>;
   readonly #events: MemberEvents;
   #dialling = false;
   #closed = false;
@@ -37,10 +40,15 @@ export class Member {
   #refusals = 0;
   #notBefore = 0;
 
-  constructor(hsm: HsmMember, trusted: Trusted, password: string, events: MemberEvents) {
+  constructor(
+    hsm: HsmMember,
+    trusted: Trusted,
+    passwords: () => Promise<readonly Password[]>,
+    events: MemberEvents,
+  ) {
     this.hsm = hsm;
     this.#trusted = trusted;
-    this.#password = password;
+    this.#passwords = passwords;
     this.#events = events;
   }
 
@@ -80,7 +88,7 @@ export class Member {
       this.#events.changed();
     });
     try {
-      const login = await logIn(connection, this.#password, false);
+      const login = await this.#logIn(connection);
       if (this.#closed || !connection.open) throw new HsmError('unavailable', 'the connection is closed');
       this.login = current = login;
       this.failure = undefined;
@@ -89,6 +97,19 @@ export class Member {
     } catch (error) {
       connection.close();
       throw error;
+    }
+  }
+
+  /** Logs in. A refusal counts only if the password was not being changed meanwhile. */
+  async #logIn(connection: Login['connection']): Promise<Login> {
+    const tried = await this.#passwords();
+    try {
+      return (await logInWithAny(connection, tried, false)).login;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      const passwords = await this.#passwords();
+      if (passwords.length < 2 && isDeepStrictEqual(passwords, tried)) throw error;
+      return (await logInWithAny(connection, passwords, false)).login;
     }
   }
 

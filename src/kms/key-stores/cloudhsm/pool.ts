@@ -13,6 +13,7 @@ import { openStoreCommand, restoreCommand } from '@lockholm/base/text/hsm-comman
 import { HsmError, type HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
 import type { KeyStoreRecord } from '../../model/cloudhsm-key-store.ts';
 import type { HsmClusters, HsmMember } from '../../model/hsm-clusters.ts';
+import type { Password } from './credentials.ts';
 import { isRefusal, NotConnected } from './failures.ts';
 import type { Login } from './login.ts';
 import { Member } from './member.ts';
@@ -22,8 +23,8 @@ export type Warn = (event: string, facts: Readonly<Record<string, unknown>>) => 
 export interface PoolParts {
   readonly store: KeyStoreRecord;
   readonly clusters: HsmClusters;
-  /** The password of `kmsuser`. Only the pool keeps it in memory, while the store is connected. */
-  readonly password: string;
+  /** Reads the stored passwords of `kmsuser`, which can change while the store is connected. */
+  readonly passwords: () => Promise<readonly Password[]>;
   readonly warn: Warn;
   /**
    * Called when no HSM accepts the login and at least one refuses the credentials. It may be called more than
@@ -207,8 +208,8 @@ export class StorePool {
   }
 
   #member(hsm: HsmMember): Member {
-    const { store, password, warn } = this.#parts;
-    return new Member(hsm, store, password, {
+    const { store, passwords, warn } = this.#parts;
+    return new Member(hsm, store, passwords, {
       changed: () => this.#updateLogins(),
       failed: (hsmId, { code, message }) =>
         warn('an HSM of a key store is unavailable', { store: store.id, hsmId, code, message }),

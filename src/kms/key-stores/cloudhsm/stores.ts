@@ -19,7 +19,10 @@ export interface StoreParts {
   readonly credentials: Credentials;
   readonly connections: Connections;
   readonly events: ServiceEvents;
-  readonly timers: Pick<Timers, 'connectAt' | 'disconnectAt' | 'dropOrphanAt' | 'eraseAt'>;
+  readonly timers: Pick<
+    Timers,
+    'connectAt' | 'rotatePasswordAt' | 'disconnectAt' | 'dropOrphanAt' | 'eraseAt'
+  >;
   readonly clock: Clock;
   readonly warn: Warn;
 }
