@@ -240,6 +240,19 @@ test('no backup expires while the HSMs are not checked and the newest list is da
   assert.equal(await backupsWith(handle), 1);
 });
 
+test('no backup expires while an HSM is reverted', async (t) => {
+  await passDays(2);
+  const kept = files();
+  const expire = () => expireBackups({ ...PLACE, clusterId: id }, hsm.clock.now() + 8 * DAY_MS, parts);
+  const reverted = new Map([['hsm-22222222222', 0]]);
+  const { mock } = t.mock.method(parts.reverts, 'find', async () => ({ reverted, isSuspected: false }));
+  await expire();
+  assert.deepEqual(files(), kept);
+  mock.restore();
+  await expire();
+  assert.ok(files().length < kept.length);
+});
+
 test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {
   const [{ HsmId }] = (await hsm.call('DescribeClusters')).Clusters[0].Hsms;
   await hsm.call('DeleteHsm', { ClusterId: id, HsmId });
