@@ -179,6 +179,7 @@ test('the previous release serves with a key host, a device and a tenant’s mac
     lockholm key create tenant --key-store vault --profile shop
     s3 $url/papers --request PUT
     lockholm audit verify --profile shop`);
+  await tenant.run(TAG_SECRETS_ELSEWHERE);
   await server.run(`
     lockholm admin set audit-retention-days=500
     lockholm custody declare --off-site-backup Ann
@@ -254,7 +255,6 @@ test('the upgrade of the tenant’s HSM host loses nothing, and its key store ta
 });
 
 test('doctor finds no problem on any machine', async () => {
-  await tenant.run(TAG_SECRETS_ELSEWHERE);
   await server.run('lockholm backup drill');
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);

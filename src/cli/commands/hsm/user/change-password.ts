@@ -10,6 +10,9 @@ import { ownPasswordAdvice } from '../../../hsm-client/quorum-state.ts';
 import { requireRole, roleOption } from '../../../hsm-client/roles.ts';
 import { whereConfirmed } from '../../../hsm-client/unreached.ts';
 
+const UPDATE_SECRETS =
+  'A restore needs this password. If the cluster has a secrets file, change every copy, also in the recovery folder.';
+
 export function registerChangePassword(user: Command): void {
   const command = user
     .command('change-password')
@@ -33,9 +36,10 @@ export function registerChangePassword(user: Command): void {
       };
     });
     const where = whereConfirmed(members) || ' on all HSMs';
+    const update = username === ADMIN ? `\n${UPDATE_SECRETS}` : '';
     return {
       data: { username },
-      text: `The password of ${username} is changed${where}; its other sessions ended.${advice}`,
+      text: `The password of ${username} is changed${where}; its other sessions ended.${advice}${update}`,
       unreached: { members, effect: 'The former password and its sessions may still work there.' },
     };
   });
