@@ -415,6 +415,17 @@ groups:
           description: If the disk of the volumes is not mounted, mount it and restart. Otherwise have the owner stop using the
             volume, and restore the backup with the command in the problem’s details. To give up the data instead, see
             the choices that `lockholm recover` lists.
+      - alert: LockholmLastCopyLeftBehind
+        expr: lockholm_problem{kind="LastCopyLeftBehind"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The current backup lacks HSM keys, volumes or objects that the server cannot back up again. Only a former
+            repository has them, or only an earlier seal can read them.
+          description: Keep the former repository and the earlier seal, and run the `lockholm backup carry-over` command in the
+            problem’s details. If the HSMs are only locked, or their host is only switched off, the problem also ends
+            when they are back. To give up the data instead, run `lockholm backup mark-lost`.
       - alert: LockholmVolumeBackupStale
         expr: lockholm_problem{kind="VolumeBackupStale"} == 1
         for: 60m

@@ -4,7 +4,7 @@
  */
 import { ServiceError } from '@lockholm/base/errors';
 import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
-import type { ImageRepository } from '@lockholm/cloudhsm';
+import type { ImageRepository, StoredImage } from '@lockholm/cloudhsm';
 import { readCopy } from './repository/copies.ts';
 import type { Repository } from './repository/repository.ts';
 import type { Backup } from './write/backup.ts';
@@ -26,7 +26,12 @@ export function imageRepository(
   const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
   return {
     get images() {
-      return backup.state.newest?.clusters;
+      const { newest, leftImages = [] } = backup.state;
+      const isSuperseded = (left: StoredImage) =>
+        newest?.clusters.some(
+          ({ clusterId, created }) => clusterId === left.clusterId && created >= left.created,
+        );
+      return newest && [...leftImages.filter((left) => !isSuperseded(left)), ...newest.clusters];
     },
     get isFailing() {
       return backup.state.problem !== undefined;

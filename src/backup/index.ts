@@ -12,6 +12,7 @@ import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
 import { describeRecovery } from './operations/describe-recovery.ts';
 import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
+import { listLastCopies, markLastCopiesLost } from './operations/last-copies.ts';
 import { listBackups } from './operations/list-backups.ts';
 import { describeVolumeHost, markVolumeHostLost } from './operations/mark-volume-host-lost.ts';
 import { promoteServer } from './operations/promote-server.ts';
@@ -53,6 +54,8 @@ const operatorOperations = (parts: WatchedBackup) =>
     markVolumeHostLost,
     checkVolumes,
     acceptVolume,
+    listLastCopies,
+    markLastCopiesLost,
   ].map((operation) => operation(parts));
 
 declare module '@lockholm/platform/service/operator/api' {

@@ -8,13 +8,13 @@ import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import type { Problems } from '@lockholm/platform/service/problems';
 import { idsWhere, listed } from '@lockholm/platform/service/problems';
 import type { StartContext } from '@lockholm/settings/start-context';
+import { isAtRisk } from './last-copies/list.ts';
 import { listBackups } from './record.ts';
 import { skippedContentText } from './repository/recovery-point.ts';
 import type { BackupParts } from './status.ts';
 import { describeLosses } from './volume-advice.ts';
 import type { CapturedDisk, Captures } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
-import type { VolumeLoss } from './volumes/volume-check.ts';
 
 export type WatchedBackup = BackupParts &
   Pick<StartContext, 'settings' | 'live' | 'clock'> & {
@@ -28,7 +28,10 @@ interface BackupState {
    */
   readonly backedUp: number;
   readonly volumes: readonly CapturedDisk[];
-  readonly losses: readonly VolumeLoss[];
+  /** Describes the lost volume data, if there is any. */
+  readonly losses: string | undefined;
+  /** Describes the last copies that the current chain lacks, if there are any. */
+  readonly leftBehind: string | undefined;
 }
 
 /**
@@ -45,13 +48,15 @@ export const captureGraceMs = (backupVolumeInterval: number): number =>
   backupVolumeInterval * 1000 + STALE_MS.repository;
 
 export const backupProblems: Problems<WatchedBackup, BackupState> = {
-  async read({ rows, continuous, captures }) {
+  async read(backup) {
+    const { rows, continuous, captures, lastCopies } = backup;
     const newest = (await listBackups(rows)).findLast(
       ({ value }) => value.status === 'Complete' && value.kind === undefined,
     );
     return {
       volumes: await capturedTimes(rows),
-      losses: await captures.check.listLosses(),
+      losses: await describeLosses(await captures.check.listLosses(), backup),
+      leftBehind: lastCopies.describe((await lastCopies.listLeftBehind()).filter(isAtRisk)),
       backedUp: Math.max(newest?.value.created ?? 0, continuous?.state.newest?.time ?? 0),
     };
   },
@@ -84,7 +89,18 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'If the disk of the volumes is not mounted, mount it and restart. Otherwise have the owner stop using the volume, and restore the backup with the command in the problem’s details. ' +
         'To give up the data instead, see the choices that `lockholm recover` lists.',
-      detect: (backup, state) => describeLosses(state?.losses ?? [], backup),
+      detect: (_, state) => state?.losses,
+    },
+    LastCopyLeftBehind: {
+      level: 'critical',
+      minutes: 5,
+      summary:
+        'The current backup lacks HSM keys, volumes or objects that the server cannot back up again. Only a former repository has them, or only an earlier seal can read them.',
+      advice:
+        'Keep the former repository and the earlier seal, and run the `lockholm backup carry-over` command in the problem’s details. ' +
+        'If the HSMs are only locked, or their host is only switched off, the problem also ends when they are back. ' +
+        'To give up the data instead, run `lockholm backup mark-lost`.',
+      detect: (_, state) => state?.leftBehind,
     },
     VolumeBackupStale: {
       level: 'critical',

@@ -30,6 +30,10 @@ export type { Repository } from './repository/repository.ts';
 
 export { isOffSiteRun, oldestTimeIn, openCopyOfBucket } from './repository/off-site-runs.ts';
 
+// Copying last copies to a new repository.
+
+export { carryOver } from './last-copies/carry.ts';
+
 // Verification. Its code is loaded on demand, because most commands only open a repository.
 
 export type { VerifyResult } from './verify/repository.ts';

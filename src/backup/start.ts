@@ -39,6 +39,7 @@ import type { BackupCopies, Finding } from './copies/contract.ts';
 import { inOwnProcess, openBackupCopies } from './copies/open.ts';
 import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError, RolledBackError } from './errors.ts';
 import { imageRepository } from './image-repository.ts';
+import { describeRotationLoss, LastCopies } from './last-copies/list.ts';
 import type { WatchedBackup } from './problems.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
 import type { Suspension } from './restore/suspension.ts';
@@ -97,6 +98,8 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
    * promoted to production, if it was restored.
    */
   readonly fillReplacementHosts: LeaderWork;
+  /** Names the last copies that the server could no longer read after a rotation of the seal, if any. */
+  findSealedLastCopies(): Promise<string | undefined>;
   /** Starts the continuous backup. Rejects with BackupError if the server is behind its repository. */
   start(): Promise<void>;
   /**
@@ -162,7 +165,10 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     (open) => open.stop(),
   );
   const standing: ComparisonState = { isStarted: false };
-  const parts = writerParts(apiProcess, source, bucket, standing);
+  const lastCopies = new LastCopies({ ...source, settings, volumeHost, clusters: apiProcess.clusters });
+  const describeLeftDisks = async () =>
+    lastCopies.describe((await lastCopies.listLeftBehind()).filter(({ kind }) => kind === 'disk'));
+  const parts = { ...writerParts(apiProcess, source, bucket, standing), lastCopies };
   const continuous = path === null ? undefined : await createWriter(apiProcess, parts, path);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
@@ -188,6 +194,9 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     onDemand,
     volumeHost,
     captures: source.captures,
+    lastCopies,
+    findSealedLastCopies: async () =>
+      bucket && continuous ? describeRotationLoss(lastCopies, continuous.state.lacking) : undefined,
     watchVolumes: () => watchVolumes(apiProcess, source.captures),
     suspension: apiProcess.suspension,
     handOver: apiProcess.handOver,
@@ -203,7 +212,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
         scratch: data,
         onFinding: (listener) => void listeners.push(listener),
       }),
-    fillReplacementHosts: fillReplacementHosts({ rows, log, events, volumeHost, place }),
+    fillReplacementHosts: fillReplacementHosts({ rows, log, events, volumeHost, place, describeLeftDisks }),
     onDemandBounds: () => live.current,
     async start() {
       if (deployment.isInRecoveryMode(data))

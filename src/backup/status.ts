@@ -3,6 +3,7 @@
 import type { ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { count, flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
+import { isAtRisk, type LastCopies } from './last-copies/list.ts';
 import { skippedContentText, staleClusterText } from './repository/recovery-point.ts';
 import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
@@ -20,6 +21,7 @@ export interface BackupParts {
   readonly continuous: Backup | undefined;
   /** The writer of on-demand backups. */
   readonly onDemand: OnDemandBackups;
+  readonly lastCopies: LastCopies;
   readonly handOver: HandOver;
   /** Returns the limits on where on-demand backups may be written. */
   readonly onDemandBounds: () => TargetBounds;
@@ -63,9 +65,11 @@ export async function backupStatus({
   path,
   continuous,
   suspension,
+  lastCopies,
 }: BackupParts): Promise<BackupStatus> {
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
+  const left = (await lastCopies.listLeftBehind().catch(() => [])).filter(isAtRisk);
   const {
     newest: point,
     problem,
@@ -87,13 +91,15 @@ export async function backupStatus({
     ...(path !== null && { Repository: path }),
     ...(problem !== undefined && { Problem: problem }),
     ...(point && { NewestPoint: isoTime(point.time) }),
-    ...(Number.isFinite(oldest) && { VolumesAsOf: isoTime(oldest) }),
+    ...(Number.isFinite(oldest) &&
+      !left.some(({ kind }) => kind === 'disk') && { VolumesAsOf: isoTime(oldest) }),
     IncompletePoints: incomplete,
     ...(space && space.bytes < NO_LIMIT && { BulkSpace: shortfall ? 0 : space.bytes }),
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
       ...(shortfall ? [skippedContentText(shortfall)] : []),
       ...(lacking === undefined ? [] : [lacking]),
+      ...left.map(({ description }) => description),
       ...(point?.staleClusters ?? []).map(staleClusterText),
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',

@@ -36,6 +36,7 @@ async function setUp(t: TestContext, isDrill = false) {
           events,
           log: silentLog,
           place: undefined,
+          describeLeftDisks: async () => undefined,
           volumeHost: {
             problem: undefined,
             prepareWith(prepare) {

@@ -72,6 +72,7 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
     handOver: await HandOver.open(rows),
     continuous: { state: {}, peek: async () => undefined, save: async () => true, ...continuous },
     onDemandBounds: () => ({}),
+    lastCopies: { list: async () => [], listLeftBehind: async () => [], describe: () => undefined },
     goLive: async () => undefined,
     ...others,
   } as unknown as WatchedBackup;

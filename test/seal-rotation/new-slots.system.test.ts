@@ -14,6 +14,7 @@ const operator = await startOperator({
       seal: server.seal,
       checkRows: async () => undefined,
       findAuthorityProblem: async () => undefined,
+      findLastCopies: async () => undefined,
       isRestoredCopy: async () => false,
     }),
 });
@@ -61,6 +62,7 @@ async function effectsOf(
     seal: describedSeal('seal', { Slots }),
     checkRows: async () => undefined,
     findAuthorityProblem: async () => undefined,
+    findLastCopies: async () => undefined,
     isRestoredCopy: async () => isCopy,
   };
   const { approval } = sealOperations(parts).find(({ name }) => name === operation) ?? assert.fail();

@@ -23,8 +23,14 @@ import { recordSealUser, requireUnusedSeal, usersNotePath } from '../../src/keys
 import { writePermit } from '../../src/keys/seal/permit.ts';
 import type { SealFileSettings } from '../../src/keys/seal/program.ts';
 import { requireSealOpens } from '../../src/keys/seal/restore-check.ts';
-import { retiredPath, ServerSeal } from '../../src/keys/seal/server-seal.ts';
-import { MAX_FAMILIES, type NewSlot, type SealChange, type SealRequest } from '../../src/keys/seal/state.ts';
+import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
+import {
+  MAX_FAMILIES,
+  type NewSlot,
+  retiredPath,
+  type SealChange,
+  type SealRequest,
+} from '../../src/keys/seal/state.ts';
 import { SealClient } from '../../src/seal-rotation/client.ts';
 import type { Settings } from '../../src/settings/settings.ts';
 import { shareOf, twoOfThree } from './commands.ts';

@@ -27,6 +27,7 @@ export const OPERATIONS_NEEDING_APPROVAL: ReadonlyMap<string, CoveredAction> = n
   ['DelayOrderNotice', 'disclose'],
   ['DeleteBackup', 'erase-backups'],
   ['MarkHsmHostLost', 'restore'],
+  ['MarkLastCopiesLost', 'erase-backups'],
   ['MarkVolumeHostLost', 'restore'],
   ['ProduceOrder', 'disclose'],
   ['PromoteServer', 'restore'],

@@ -15,6 +15,9 @@ import { salvageRecords } from '../repository/salvage.ts';
 export const matchesGmac = ({ gmac }: FileRef, bytes: Buffer): boolean =>
   gmac !== undefined && new Gmac(gmac).update(bytes).digest() === gmac;
 
+/** Returns the name of the copy of a range that was carried over from a former repository. */
+export const carriedRangeName = (ref: FileRef): string => copyName(`${ref.path}@${offsetOf(ref)}`);
+
 /**
  * Returns the bytes of each range (a part of a file), or undefined if no copy matches its checksum. Content
  * never changes, so any archive of the repository can be used, even a damaged one.
@@ -36,6 +39,11 @@ export async function readRanges(
       if (wanted.size === 0) break;
     }
   }
+  // A small object fits in one chunk.
+  for (const [place, ref] of wanted)
+    await readCopy(repository, carriedRangeName(ref), (chunk) => {
+      if (matchesGmac(ref, chunk)) found.set(place, chunk);
+    }).catch(ignoreDamage);
   return refs.map((ref) => found.get(placeOf(ref)));
 }
 

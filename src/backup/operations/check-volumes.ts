@@ -7,10 +7,10 @@ import type { WatchedBackup } from '../problems.ts';
 import { describeLosses } from '../volume-advice.ts';
 import type { VolumeLoss } from '../volumes/volume-check.ts';
 
-type Parts = Pick<WatchedBackup, 'captures' | 'settings' | 'volumeHost'>;
+type Parts = Pick<WatchedBackup, 'captures' | 'settings' | 'volumeHost' | 'lastCopies'>;
 
 /** Checks now that the host has the data of every volume and snapshot. */
-export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
+export const checkVolumes = ({ captures, settings, volumeHost, lastCopies }: Parts) =>
   operatorOperation({
     name: 'CheckVolumes',
     input: structure({}),
@@ -38,7 +38,7 @@ export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
         messageOf,
       );
       const losses = await captures.check.listLosses();
-      const described = describeLosses(losses, { settings, volumeHost });
+      const described = await describeLosses(losses, { settings, volumeHost, lastCopies });
       return {
         ...(described !== undefined && { Losses: described }),
         Outdated: losses.filter(({ kind }) => kind === 'outdated').map(({ disk }) => disk.id),

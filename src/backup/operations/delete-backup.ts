@@ -2,6 +2,7 @@ import { flag, isoTime, structure } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { BackupError } from '../errors.ts';
+import { isAtRisk, type LastCopies } from '../last-copies/list.ts';
 import { type BackupRecord, backupTable } from '../record.ts';
 import { removeBackup } from '../remove.ts';
 import type { BackupParts } from '../status.ts';
@@ -11,7 +12,7 @@ import { backupId, backupShape, requireBackup, toBackupDescription } from './des
  * Deletes a backup's files but keeps its record, because the custody report needs to list what the backup
  * contained.
  */
-export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts) =>
+export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }: BackupParts) =>
   operatorOperation({
     name: 'DeleteBackup',
     input: structure(
@@ -51,6 +52,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
         throw validationError(
           'The server writes to this repository. To erase its past: lockholm backup prune --now',
         );
+      if (!Gone && stored.value.kind === 'repository') await requireNoLastCopy(lastCopies, BackupId);
       if (!Gone) await removeFiles(stored.value);
       // A storage provider may keep its copy, so the deletion counts only as declared, and the custody report
       // still lists the backup.
@@ -62,6 +64,14 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
       return toBackupDescription(value, undefined);
     },
   });
+
+async function requireNoLastCopy(lastCopies: LastCopies, id: string): Promise<void> {
+  const inside = (await lastCopies.list()).filter(
+    (copy) => copy.place.repository === id && (copy.isLeft || isAtRisk(copy)),
+  );
+  const advice = lastCopies.describe(inside);
+  if (advice !== undefined) throw validationError(`Backup ${id} was not deleted. ${advice}`);
+}
 
 const removeFiles = (record: BackupRecord): Promise<void> =>
   removeBackup(record).catch((error: unknown) => {

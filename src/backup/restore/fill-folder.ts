@@ -12,11 +12,13 @@ import { HSM_BACKUPS_FOLDER } from '@lockholm/keys/hsm-host/files';
 import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
 import type { Row } from '@lockholm/platform/database/contract';
 import { openDiskMap, openStoreLoader, type StoreLoader } from '@lockholm/platform/database/restore';
+import { scanAll } from '@lockholm/platform/database/scan-all';
 import { openUnverifiedRows, readUnverifiedRow } from '@lockholm/platform/database/sqlite/inspect';
 import { RULES_ROW, rulesTable } from '@lockholm/platform/service/custodians/rules';
 import { generationOf } from '@lockholm/s3';
 import { decodeState, domainRow } from '@lockholm/seal-rotation/domain-keys/state-row';
 import { BackupError } from '../errors.ts';
+import { copyRecordTable, copyRowId } from '../last-copies/records.ts';
 import { type ArchiveProof, proofRow } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
 import { withProgress } from '../repository/progress.ts';
@@ -218,7 +220,22 @@ async function restoreHsmBackups({ options, repository, point, files }: Restore)
     if (await files.copy(repository, file, image.copy)) clusters.push(image);
     else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
   }
-  return { clusters, losses };
+  return {
+    clusters,
+    losses: [...losses, ...(options.selection ? [] : await nameLeftImages(files.folder, point))],
+  };
+}
+
+/** Names the clusters whose newest image had stayed in a former repository, or under an earlier seal. */
+async function nameLeftImages(folder: string, { clusters, staleClusters, isOnDemand }: RecoveryPoint) {
+  using rows = openUnverifiedRows(databasePath(folder));
+  const covered = new Set([...clusters, ...staleClusters].map(({ clusterId }) => clusterId));
+  return (await Array.fromAsync(scanAll(rows, copyRecordTable, copyRowId(''))))
+    .filter(({ value }) => value.kind === 'image' && value.isLeft && !isOnDemand && !covered.has(value.id))
+    .map(
+      ({ value }) =>
+        `the keys of HSM cluster ${value.id} are not in this backup: they were not carried over from ${value.place.path}`,
+    );
 }
 
 /** What happened on the server after the restored recovery point. */
@@ -275,6 +292,7 @@ async function describePendingRestore(
     clusters: hsms.clusters,
     proofs: usedArchives.map((archive) => restoreProof(proofRow(archive))),
   };
+  if (point.clusters.length > 0 && !point.isOnDemand && !options.selection) pending.images = point.clusters;
   if (options.isRecovery) pending.isRecovery = true;
   if (options.isCopy) pending.isCopy = true;
   if (options.isStolen) pending.isStolen = true;

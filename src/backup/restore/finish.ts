@@ -20,13 +20,14 @@ import { isDamaged } from '@lockholm/platform/database/damage';
 import type { Queryable } from '@lockholm/platform/database/postgres';
 import { completeRestore } from '@lockholm/platform/database/restore';
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
-import { scanAll, scanAllPastDamage } from '@lockholm/platform/database/scan-all';
+import { getPastDamage, scanAll, scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { trustedTimeOfPoint } from '@lockholm/platform/jobs/clock-guard';
 import { recipientAt, recipientTable } from '@lockholm/platform/service/custodians/recipients';
 import type { EventParts } from '@lockholm/platform/service/server-event';
 import { commitWithEvent, encodeServerEvent } from '@lockholm/platform/service/server-event';
 import { markStolen } from '@lockholm/seal-rotation/renewal';
+import { copyPlace, copyRecordTable, copyRowId } from '../last-copies/records.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
 import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
 import { settleHostedVolumes, settleVolumes } from './settle-volumes.ts';
@@ -86,6 +87,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         });
       }),
       await backupRecords(pendingRestore, started, parts),
+      await Array.fromAsync(imageRecords(pendingRestore, rows)),
       clusters.change,
       await beginNewLog(rows),
       pendingRestore.isStolen ? await recordTheft(rows, started) : {},
@@ -150,6 +152,20 @@ async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<
   for await (const row of scanAll(rows, recipientTable, '')) {
     const { announced, ...kept } = recipientAt(row.value, trusted);
     if (announced !== undefined) yield recipientTable.update(row, kept);
+  }
+}
+
+/** Records the images of the restored recovery point, whose rows were read before its images were made. */
+async function* imageRecords(
+  { images = [], backup, path, seal }: PendingRestore,
+  rows: Rows,
+): AsyncGenerator<RowsChange> {
+  const place = copyPlace(backup, path, seal);
+  for (const image of images) {
+    const { clusterId: id } = image;
+    const stored = await getPastDamage(rows, copyRecordTable, copyRowId(id));
+    if (stored === undefined || !isDamaged(stored))
+      yield copyRecordTable.upsert(copyRowId(id), stored, { kind: 'image', id, place, isLeft: false, image });
   }
 }
 

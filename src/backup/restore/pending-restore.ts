@@ -5,7 +5,7 @@
 
 import { pendingRestorePath } from '@lockholm/base/files/data-files';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
-import type { ClusterImage } from '@lockholm/cloudhsm';
+import type { ClusterImage, StoredImage } from '@lockholm/cloudhsm';
 import type { Row } from '@lockholm/platform/database/contract';
 import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract';
 import { BackupError } from '../errors.ts';
@@ -60,6 +60,8 @@ export interface PendingRestore {
   readonly custodians?: readonly string[];
   /** The backups of the HSM clusters, from which the first start recreates the HSMs. */
   readonly clusters: readonly ClusterImage[];
+  /** All images of the restored recovery point, with those of other machines, which stay in the backup. */
+  readonly images?: readonly StoredImage[];
   /**
    * The hashes of the restored archives, in the form of database rows, which the first start authenticates.
    * Content and MAC are in hexadecimal.

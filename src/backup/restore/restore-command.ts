@@ -1,21 +1,8 @@
 /** Builds the command with which an operator replaces a single server's data with its backup. */
 
-import { lstatSync } from 'node:fs';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import type { Settings } from '@lockholm/settings/settings';
-
-/**
- * Returns the configuration file of this API process, if it has one. Without a file, the supervisor passes
- * the default path, where a file is either missing or was ignored because it belongs to another user.
- */
-function findOwnConfig(): string | undefined {
-  const file = process.env.LOCKHOLM_CONFIG ?? '';
-  try {
-    return [0, process.getuid?.()].includes(lstatSync(file).uid) ? file : undefined;
-  } catch {
-    return undefined;
-  }
-}
+import { findOwnConfig } from '../own-config.ts';
 
 /**
  * Returns the command that restores a backup into a new folder next to the data folder, so that nothing is

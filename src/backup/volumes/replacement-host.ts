@@ -31,6 +31,8 @@ interface ReplacementParts {
   readonly volumeHost: Pick<VolumeClient, 'prepareWith' | 'problem'>;
   /** Undefined if this node has no repository. */
   readonly place: RepositoryPlace | undefined;
+  /** Names the disks whose last copies the repository lacks, if there are any. */
+  readonly describeLeftDisks: () => Promise<string | undefined>;
 }
 
 /** Returns the leader's job that fills each replacement host when it connects. */
@@ -63,7 +65,9 @@ async function adopt(parts: ReplacementParts, term: Term, id: string, host: Volu
  * Fills the host. A volume with missing blocks is left out of `images`, and so marked as failed. Otherwise
  * those blocks would silently read as zeros.
  */
-async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeCalls) {
+async function fill({ rows, place, describeLeftDisks }: ReplacementParts, term: Term, host: VolumeCalls) {
+  const left = await describeLeftDisks();
+  if (left !== undefined) throw new Error(left);
   const captures = await listCaptures(rows);
   if (place === undefined && captures.length > 0) throw new Error('this node has no setting backup');
   if (place === undefined) return { images: new Set<string>(), losses: [] };

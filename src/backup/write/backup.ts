@@ -34,6 +34,8 @@ export interface BackupState {
     /** The number of audit log entries in that recovery point. */
     readonly logSize: number;
   };
+  /** The images of HSM clusters that only a former repository has, or only an earlier seal can read. */
+  readonly leftImages?: RecoveryPoint['clusters'];
   /** The content that was skipped because the repository was full. */
   readonly shortfall?: SkippedContent;
   /** Describes what the newest recovery point lacks, because the server could not read it. */

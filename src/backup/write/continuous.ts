@@ -338,6 +338,7 @@ export class ContinuousBackup implements Backup {
     if (now >= this.#nextLossRetry && this.#session !== undefined && !this.#isDown) {
       this.#nextLossRetry = now + POINT_EVERY_MS;
       void this.#retryLosses(this.#session);
+      this.#session.settleLastCopies().catch(() => undefined);
     }
     if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;

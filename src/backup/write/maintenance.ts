@@ -18,6 +18,7 @@ import { printable } from '@lockholm/base/text/printable';
 import { ignoreCorruption } from '@lockholm/platform/database/contract';
 import type { ClockGuard } from '@lockholm/platform/jobs/clock-guard';
 import { BackupError, FileDamage, ignoreDamage } from '../errors.ts';
+import type { LastCopies } from '../last-copies/list.ts';
 import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { checkArchive } from '../repository/archive.ts';
 import { isComplete, type RecoveryPoint, skippedContentText } from '../repository/recovery-point.ts';
@@ -66,6 +67,9 @@ export interface MaintenanceParts extends ChainParts {
   readonly writer: RecoveryPointWriter;
   readonly volumes: VolumeChanges;
   readonly state: SessionState;
+  readonly lastCopies?: LastCopies | undefined;
+  /** Absent while no session is open. */
+  readonly settleLastCopies?: () => Promise<void>;
 }
 
 type PruningParts = Omit<MaintenanceParts, 'volumes' | 'reserve' | 'isInBucket'>;
@@ -283,6 +287,9 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
       'damaged',
       `${uncaptured.join(', ')} could not be read, so nothing is pruned: see the server log, or use ${ALLOW_INCOMPLETE}`,
     );
+  const lastCopies = await describeCopiesOfEarlierSeals(parts);
+  if (lastCopies !== undefined)
+    throw new BackupError('damaged', `that would erase a last copy. ${lastCopies}`);
   await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();
 }
@@ -453,9 +460,18 @@ async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | und
   return kept === undefined || kept.number <= (record?.value.firstPoint ?? 1) ? undefined : kept;
 }
 
+/** Names the last copies that pruning would erase: in a bucket, it removes all files of earlier seals. */
+async function describeCopiesOfEarlierSeals({ id, lastCopies, settleLastCopies }: PruningParts) {
+  const list = async () =>
+    (await lastCopies?.listLeftBehind())?.filter(({ place }) => place.repository === id) ?? [];
+  if ((await list()).length === 0) return undefined;
+  await settleLastCopies?.();
+  return lastCopies?.describe(await list());
+}
+
 /**
- * Removes everything before the snapshot `kept`. Damage in the repository is recorded for repair, and rejects
- * with FileDamage.
+ * Removes everything before the snapshot `kept`, unless that would erase a last copy. Damage in the
+ * repository is recorded for repair, and rejects with FileDamage.
  */
 async function pruneBefore(
   parts: PruningParts,
@@ -463,6 +479,7 @@ async function pruneBefore(
   allowsIncomplete = false,
 ): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
+  if ((await describeCopiesOfEarlierSeals(parts)) !== undefined) return;
   // Verify the database first, because a scan of it decides which captures of volumes are kept.
   await source.store.verify();
   if (!allowsIncomplete) await requireCurrentRows(source);

@@ -73,6 +73,11 @@ export interface RecoveryPointWriterParts {
   /** Whether this is an on-demand backup. */
   readonly isOnDemand: boolean;
   readonly reserve?: Reserve;
+  /** Returns the images that supersede those of the last recovery point (last-copy-tracker.ts). */
+  readonly findNewerImages?: (
+    known: RecoveryPoint['clusters'],
+    number: number,
+  ) => Promise<RecoveryPoint['clusters']>;
   /**
    * Adds a point to the database's record of the backup. It is called before the point is written, so that
    * the record never understates what the repository holds.
@@ -140,6 +145,11 @@ export class RecoveryPointWriter {
   /** Whether there are losses, or may be. Await `copied` first. */
   get lacksContent(): boolean {
     return this.losses.count !== 0 || this.#isUnverified;
+  }
+
+  /** Whether the last snapshot of this writer may lack rows. */
+  get isUnverified(): boolean {
+    return this.#isUnverified;
   }
 
   /** The number of recovery points and snapshots whose content is still being copied. */
@@ -279,7 +289,13 @@ export class RecoveryPointWriter {
     const number = this.lastNumber + 1;
     const intactImages = (point: RecoveryPoint | undefined) =>
       point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
-    let known: RecoveryPoint['clusters'] = intactImages(this.#headOfThisSeal());
+    const newer = (await this.#parts.findNewerImages?.(intactImages(this.#headOfThisSeal()), number)) ?? [];
+    const superseded = new Set(newer.map(({ clusterId }) => clusterId));
+    const imagesSince = (point: RecoveryPoint | undefined) => [
+      ...newer,
+      ...intactImages(point).filter(({ clusterId }) => !superseded.has(clusterId)),
+    ];
+    let known: RecoveryPoint['clusters'] = imagesSince(this.#headOfThisSeal());
     const rotation =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
     for (let attempt = 1; ; attempt++) {
@@ -303,7 +319,7 @@ export class RecoveryPointWriter {
       if (isConsistent || attempt === MAX_READ_SNAPSHOTS) {
         const remote = isOnDemand
           ? []
-          : await takeRemoteImages(source, repository, intactImages(this.head?.summary), number);
+          : await takeRemoteImages(source, repository, imagesSince(this.head?.summary), number);
         // List the domain keys from before and after the read, because they may have been rotated meanwhile.
         const domainKeys = [...new Set([...keysBefore, ...source.domain.inForce.keys].map(({ id }) => id))];
         return {
@@ -317,7 +333,7 @@ export class RecoveryPointWriter {
             number,
             time,
             domainKeys,
-            clusters: [...images, ...remote],
+            clusters: [...images, ...remote].filter(({ isLeftBehind }) => !isLeftBehind),
             staleClusters: stale,
           },
         };

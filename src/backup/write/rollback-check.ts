@@ -25,6 +25,7 @@ import {
   ReplacedError,
   RolledBackError,
 } from '../errors.ts';
+import type { LastCopies } from '../last-copies/list.ts';
 import { getBackup } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, readRecords } from '../repository/archive.ts';
@@ -40,6 +41,8 @@ import { isOfEarlierSeal, requireAuthentic } from './verify-macs.ts';
 
 export interface SessionParts extends RepositoryPlace {
   readonly source: BackupSource;
+  /** Without it, nothing is recorded about last copies. */
+  readonly lastCopies?: LastCopies;
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   /**

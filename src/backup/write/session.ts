@@ -10,6 +10,8 @@
  * recovery point has another timeline was last written by the server that this one has replaced.
  */
 
+import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
+import { copyPlace } from '../last-copies/records.ts';
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
@@ -18,6 +20,7 @@ import { VolumeChanges } from '../volumes/changes.ts';
 import type { BackupState } from './backup.ts';
 import { SpaceGauge } from './bulk-space.ts';
 import { KnownDamage } from './damage.ts';
+import { LastCopyTracker } from './last-copy-tracker.ts';
 import { lossesText } from './losses.ts';
 import {
   canCatchUp,
@@ -48,6 +51,8 @@ export interface BackupSession {
   lacksContent(): boolean;
   /** Whether a snapshot is due at once, because losses have ended. */
   needsSnapshot(): boolean;
+  /** Ends the records of the last copies that this repository has by now. */
+  settleLastCopies(): Promise<void>;
   describe(): BackupState;
   /** Rejects if the repository cannot be written. */
   probe(): Promise<void>;
@@ -61,7 +66,8 @@ export interface BackupSession {
 }
 
 /**
- * Opens a session. Rejects with BackupError `behind` if the repository has changes that this server lacks.
+ * Opens a session. Rejects with BackupError `behind` if the repository has changes that this server lacks,
+ * and with `target` if it is a new one that would lack a last copy.
  */
 export async function openSession(
   parts: SessionParts,
@@ -69,7 +75,7 @@ export async function openSession(
   failed: (error: unknown) => void,
   damage = new KnownDamage(parts.source),
 ): Promise<BackupSession> {
-  const { source, days, guard } = parts;
+  const { source, days, guard, lastCopies } = parts;
   const isInBucket = parts.bucket !== undefined;
   const pruner = prunerOf(damage.guard(access), source);
   const { repository } = pruner;
@@ -78,12 +84,17 @@ export async function openSession(
   // Forget how far the recovery points were verified if one of them has been lost, because it is written
   // again with another hash.
   if ((damage.checked?.number ?? 0) > (head?.summary.number ?? 0)) damage.checked = undefined;
+  const place = copyPlace(id, parts.path, source.domain.inForce.sealGeneration);
+  const tracker = lastCopies && new LastCopyTracker({ source, repository, lastCopies, place });
+  // This precedes the removal of uploads, which would disturb the `carry-over` that a refusal asks for.
+  await tracker?.begin();
   await repository.removeUploads();
   const state: SessionState = {
     snapshots: await listSnapshots(repository, source),
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
   };
   const reserve = new Reserve(repository);
+  const recordPoint = pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1);
   // The writer calls `announce` before it writes a recovery point, so that the server records the point.
   const writer: RecoveryPointWriter = new RecoveryPointWriter({
     source,
@@ -94,9 +105,16 @@ export async function openSession(
     damage,
     isOnDemand: false,
     reserve,
-    announce: pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1),
+    findNewerImages: async (known, number) => (await tracker?.findNewerImages(known, number)) ?? [],
+    async announce(point) {
+      await recordPoint(point);
+      // A full disk must not stop the backup. The next recovery point tries again.
+      await tracker?.recordImages(point.clusters).catch(() => undefined);
+    },
     failed,
   });
+  const settleContent = coalesceRuns(async () => tracker?.settleContent(writer));
+  const settleLastCopies = async () => void (await Promise.all([tracker?.settleCopies(), settleContent()]));
   if (damage.breaksChain(state.snapshots.at(-1))) writer.breakChain();
   writer.resume();
   const volumes = trackVolumes(source, repository, reserve, writer, state);
@@ -112,6 +130,8 @@ export async function openSession(
     state,
     damage,
     isInBucket,
+    lastCopies,
+    settleLastCopies,
   };
   const gauge = new SpaceGauge(() => measureForBulkWork(maintenance));
   return {
@@ -122,7 +142,12 @@ export async function openSession(
     snapshots: () => state.snapshots,
     lacksContent: () => writer.lacksContent || state.snapshots.at(-1)?.isVerified === false,
     needsSnapshot: () => needsSnapshotForLosses(maintenance),
-    describe: () => ({ ...describeSession(maintenance), ...(gauge.current && { space: gauge.current }) }),
+    settleLastCopies,
+    describe: () => ({
+      ...describeSession(maintenance),
+      ...(tracker?.leftImages.length && { leftImages: tracker.leftImages }),
+      ...(gauge.current && { space: gauge.current }),
+    }),
     probe: () => repository.probe(),
     maintain: (writePoint, prunesAll, allowsIncomplete = false) =>
       maintain(maintenance, writePoint, prunesAll, allowsIncomplete),

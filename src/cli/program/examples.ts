@@ -103,6 +103,8 @@ backup hand-over
 # Restore a copy. To replace a lost server, use lockholm init --restore.
 backup restore /mnt/backups/lockholm --data past --at 2026-11-24T15:45:00Z
 backup promote
+backup carry-over /mnt/backups/lockholm /mnt/backups/second
+backup mark-lost vol-0123456789abcdef0
 backup prune --now
 backup delete "$BACKUP_ID" --yes
 

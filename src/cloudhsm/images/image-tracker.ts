@@ -48,6 +48,8 @@ const FAILING = "The server's backup is failing. Its operator can find the reaso
 const SAME_DISK = "The server's backup is on the same disk as its data.";
 const NO_IMAGE =
   "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
+const LEFT_BEHIND =
+  "The HSMs' last backup is in a former repository of the server, or needs its earlier seal. The operator can carry it over with the command that lockholm status prints.";
 const NO_TARGET =
   'The machine of the HSMs sends no backup. Repeat its lockholm init there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
 
@@ -119,6 +121,7 @@ export class Images {
    */
   whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
     if (this.repository === undefined) return NO_REPOSITORY;
+    if (cluster !== undefined && this.newestOf(cluster.id)?.isLeftBehind) return LEFT_BEHIND;
     if (cluster !== undefined && isReverted(cluster)) return revertedAdvice(cluster);
     if (cluster?.device !== undefined) return `The keys are only in the hardware HSM ${cluster.device}.`;
     if (this.repository.isFailing && !this.repository.refusesInOutage) return FAILING;
@@ -284,7 +287,7 @@ export class Images {
     const isOnlySource = hsms.length + lost.length > 0 && !canMakeImage;
     const isObsolete = state !== 'ACTIVE' || (this.repository === undefined && !isOnlySource);
     const image = isObsolete ? undefined : this.newestOf(cluster.id);
-    if (isObsolete || image !== undefined)
+    if (isObsolete || (image !== undefined && !image.isLeftBehind))
       void this.spares?.update(cluster.id, image, (each) =>
         this.read(SERVER_PARTY, each, 0, each.content.size),
       );

@@ -17,6 +17,11 @@ export interface ClusterImage {
    */
   readonly isKept?: true;
   /**
+   * Set if only a former repository has the image, or only an earlier seal can read it. Such an image still
+   * keeps HSMs that have lost keys from making a new one. No recovery point lists it.
+   */
+  readonly isLeftBehind?: true;
+  /**
    * Set if the HSMs are on another machine. `target` is how that machine is set up to send images. If it
    * encrypts them under its owner's recovery key, `recipient` is the public half of that key
    * (docs/internals/formats/hsm-image.md).
@@ -40,7 +45,7 @@ export interface ImageWithBytes {
 
 /** The view of the server's backup repository that every node has. */
 export interface ImageRepository {
-  /** The images in the newest recovery point. Undefined until that point has been read. */
+  /** The images that are left behind, then those of the newest recovery point. Undefined until it is read. */
   readonly images: readonly StoredImage[] | undefined;
   /** Whether new keys are refused while they cannot be backed up. */
   readonly refusesInOutage: boolean;

@@ -63,6 +63,7 @@ export async function planNextImage(request: ImageRequest, parts: ImageParts): P
   const isCurrent =
     !isSilent &&
     !isBeforeRevert &&
+    !previous.isLeftBehind &&
     hasSameChanges(content, changes) &&
     lists.every(({ id }) => id === content.keyList);
   const confirmed = { isCurrent, list: isCurrent ? lists[0] : undefined };

@@ -57,6 +57,7 @@ export class SpareImages {
     if (!this.#kept.has(clusterId)) await this.#read(clusterId);
     const kept = this.#kept.get(clusterId);
     if (!kept) return false;
+    if (other?.isLeftBehind && kept.backupId === other.backupId) return true;
     // A spare that was made while the clock was ahead must not displace later images.
     return other === undefined || (kept.created > other.created && kept.created <= this.#clock.now());
   }

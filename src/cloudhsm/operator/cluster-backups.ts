@@ -76,7 +76,9 @@ export class ClusterBackups {
     const { account, region, id, state, elsewhere, device, hsms } = cluster;
     const { needed, list, missing } = await compareHsms(cluster, parts);
     const changes = await withinDeadline(changesOf(hsms, parts.host));
-    const backups = (await listBackups(cluster, parts)).filter((each) => each.id === (backupId ?? each.id));
+    const backups = (await listBackups(cluster, parts))
+      .filter((each) => each.id === (backupId ?? each.id))
+      .filter(({ row, image }) => row !== undefined || !image?.isLeftBehind);
     const backup = await chooseBackup(cluster, backups, needed, parts);
     const revertedHsms = [...(await findReverted(cluster, parts)).keys()];
     const notSent = elsewhere !== undefined && state === 'ACTIVE' && parts.images.whyNotBackedUp(cluster);

@@ -7,7 +7,7 @@
  */
 
 import { existsSync, rmSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { spareImagesPath } from '@lockholm/base/files/data-files';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
@@ -32,6 +32,7 @@ import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '
 import { describeMade, hsmBackupTable } from '../model/backup.ts';
 import { type ClusterRecord, clusterTable } from '../model/cluster.ts';
 import { newId } from '../model/ids.ts';
+import { examineImages, type ImageFinding } from './last-images.ts';
 
 /** A cluster whose image is out of date, and the reason. */
 export interface StaleCluster {
@@ -87,6 +88,11 @@ export class ClusterImages {
   /** Makes clusters on other machines send their images to this repository. */
   useRepository(repository: ImageRepository): void {
     this.#parts.images.repository = repository;
+  }
+
+  /** Finds out which of these images may be the last copy of their cluster's keys. */
+  examine(images: readonly ClusterImage[]): Promise<ReadonlyMap<string, ImageFinding>> {
+    return examineImages(images, this.#parts);
   }
 
   /**
@@ -208,6 +214,11 @@ export class ClusterImages {
     const home = keepsData ? this.#home : this.#data;
     const changes: RowsChange[] = [];
     const lost: string[] = [];
+    // The restored HSMs may stay locked for long, so a new repository must get their images from the spares.
+    for (const image of images)
+      await this.#parts.images.spares?.update(image.clusterId, { ...image, copy: '' }, () =>
+        readFile(join(hsmBackupsPath(this.#data), image.backupId)),
+      );
     for await (const cluster of scanAllPastDamage(this.#parts.rows, clusterTable, '')) {
       const { id } = cluster;
       // A cluster whose row is damaged gets a stored plan, which is applied after the row's repair. Remove

@@ -8,8 +8,9 @@ import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
 import { type FindShares, tryUnseal } from './offline-unseal.ts';
 import type { SealFileSettings } from './program.ts';
-import { retiredPath, type ServerSeal } from './server-seal.ts';
+import type { ServerSeal } from './server-seal.ts';
 import type { SealedRecoveryPoint } from './state.ts';
+import { retiredPath } from './state.ts';
 
 /**
  * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no

@@ -42,10 +42,15 @@ import { ShareCollector } from './file/quorum.ts';
 import { recordSealUser, requireSoleUser, usersNotePath } from './owner.ts';
 import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
-import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from './state.ts';
-
-/** Returns the path at which a rotation keeps the seal of an earlier generation. */
-export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
+import {
+  type BackupKey,
+  retiredPath,
+  type SealChange,
+  type SealReply,
+  type SealRequest,
+  type SealState,
+  type SlotState,
+} from './state.ts';
 
 /**
  * Returns the path at which a node of a high-availability cluster writes a changed seal for the operator to

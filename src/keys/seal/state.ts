@@ -211,3 +211,6 @@ export interface SealedRecoveryPoint {
   /** The server's internal keys, encrypted under the root key (docs/internals/formats/domain-state.md). */
   readonly domainState: Uint8Array;
 }
+
+/** Returns the path at which a rotation keeps the seal of an earlier generation. */
+export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;

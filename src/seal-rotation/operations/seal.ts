@@ -47,6 +47,8 @@ export interface SealParts {
   checkRows(): Promise<void>;
   /** Returns what to do first if the local CA's key is lost, because a rotation deletes its stored copy. */
   findAuthorityProblem(): Promise<string | undefined>;
+  /** Names the last copies in the backup that only the present seal can read, if there are any. */
+  findLastCopies(): Promise<string | undefined>;
 }
 
 const MAX_SLOTS = 8;
@@ -120,17 +122,22 @@ export function sealOperations(parts: SealParts) {
     }),
     operatorOperation({
       name: 'RotateSeal',
-      input: structure({ Stolen: flag }, ['Stolen']),
+      input: structure({ Stolen: flag, LeaveLastCopies: flag }, ['Stolen', 'LeaveLastCopies']),
       output: sealShape,
       readOnly: false,
       approval: {
-        async describe({ Stolen }) {
+        async describe({ Stolen, LeaveLastCopies }) {
           const found = await describe({ change: 'rotate' });
-          return Stolen ? { ...found, effects: [...found.effects, ...THEFT_EFFECTS] } : found;
+          if (!LeaveLastCopies) await requireNoLastCopies(parts);
+          const effects = [
+            ...(Stolen ? THEFT_EFFECTS : []),
+            ...(LeaveLastCopies ? [LEAVES_LAST_COPIES] : []),
+          ];
+          return { ...found, effects: [...found.effects, ...effects] };
         },
       },
-      audit: ['Stolen'],
-      async run({ Stolen }, call) {
+      audit: ['Stolen', 'LeaveLastCopies'],
+      async run({ Stolen, LeaveLastCopies }, call) {
         // Read the HSM clusters' rows now. The rotation cannot end without them, so a damaged row must stop
         // it before it begins.
         if ((await hsmFamilies(rows)).length > MAX_FAMILIES)
@@ -140,11 +147,24 @@ export function sealOperations(parts: SealParts) {
         if (!Stolen) await checkRows();
         const problem = await parts.findAuthorityProblem();
         if (problem !== undefined) throw validationError(`The seal was not rotated. ${problem}`);
+        if (!LeaveLastCopies) await requireNoLastCopies(parts);
         return run({ change: 'rotate' }, call, Stolen ? await announceTheft(call, rows) : {});
       },
     }),
   ];
 }
+
+async function requireNoLastCopies({ findLastCopies }: SealParts): Promise<void> {
+  const named = await findLastCopies();
+  if (named !== undefined)
+    throw validationError(
+      `The seal was not rotated. The new seal could not read the backup's bucket, which may have the last copy of ${named}.\n` +
+        'Restore that first, as lockholm status describes, or have its owner delete it.\n' +
+        'To rotate now, add --leave-last-copies, and keep the earlier seal. lockholm status then shows how to carry the copies over, or give them up.',
+    );
+}
+
+const LEAVES_LAST_COPIES = 'Rotate even if the backup has last copies that only the earlier seal can read.';
 
 const THEFT_EFFECTS = [
   'Record that the seal and the data were stolen, and tell every account. That cannot be undone.',

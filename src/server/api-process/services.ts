@@ -87,6 +87,7 @@ export async function startServices(
         sealChanges: membership.sealChanges,
         isRestoredCopy: () => isRestoredCopy(rows),
         checkRows: () => requireNoDamagedRows(base),
+        findLastCopies: backup.findSealedLastCopies,
         findAuthorityProblem: async () =>
           base.settings.tls === 'auto' ? findAuthorityProblem(base.settings.data, rows) : undefined,
       },

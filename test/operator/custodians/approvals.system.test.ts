@@ -76,6 +76,7 @@ test('one operator is refused every covered operation', async () => {
     RetrieveObjects: { AccountId, Bucket: 'any', Path: '', Time: '', ToBucket: 'any', Overwrite: false },
     PruneBackup: {},
     DeleteBackup: { BackupId: randomUUID() },
+    MarkLastCopiesLost: { Ids: ['vol-0123456789abcdef0'] },
     AcknowledgeClock: {},
     AcceptRows: { Digest: 'any' },
     AcceptVolume: { VolumeId: 'vol-0123456789abcdef0' },

@@ -5,12 +5,14 @@
 import type { Command } from 'commander';
 import type { Flags } from '../../program/program.ts';
 import type { BackupSettings } from './bucket.ts';
+import { registerCarryOver } from './carry-over.ts';
 import { registerCreate } from './create.ts';
 import { registerDelete } from './delete.ts';
 import { type RunDrill, registerDrill } from './drill.ts';
 import { registerHandOver } from './hand-over.ts';
 import { registerInit } from './init.ts';
 import { registerList } from './list.ts';
+import { registerMarkLost } from './mark-lost.ts';
 import { registerPromote } from './promote.ts';
 import { registerPrune } from './prune.ts';
 import { registerRestore } from './restore.ts';
@@ -38,6 +40,8 @@ export function registerBackup(
   registerHandOver(backup);
   registerRestore(backup, settings);
   registerPromote(backup);
+  registerCarryOver(backup, settings);
+  registerMarkLost(backup);
   registerPrune(backup);
   registerDelete(backup);
 }

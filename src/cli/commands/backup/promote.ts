@@ -4,6 +4,7 @@
  */
 
 import { restoredTimeText } from '@lockholm/backup/inspect';
+import { printable } from '@lockholm/base/text/printable';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
@@ -116,6 +117,8 @@ export async function showPromoted(promoted: Promoted, data: string, json = fals
   if (json) return printJson(promoted);
   print(`This server continues from ${restoredTimeText(promoted)}.`);
   const status = await callOperator(data, 'GetStatus', {});
+  const { Advice } = await callOperator(data, 'ListLastCopies', {});
+  if (Advice !== undefined) print(printable(Advice));
   const target = await findStepsTarget(data);
   const isSealStolen = status.Theft !== undefined && status.Theft.Rotated === undefined;
   // The owners of key stores cannot unlock them yet, because no access key works before the rotation.

@@ -76,7 +76,7 @@ export async function openBackup(
     );
   if (image.Target === 'unreachable')
     throw new Failure(
-      `${source} cannot be read now. Its machine is unreachable, or the server's backup is failing.\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
+      `${source} cannot be read now. Its machine is unreachable, or the server's backup is failing.${report.Problem === undefined ? '' : ` ${report.Problem}`}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
     );
   if (image.Target === 'recovery-key')
     return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, report);

@@ -36,6 +36,10 @@ export function registerRotate(seal: Command): void {
       '--stolen',
       'record that the seal and a backup may have been stolen, notify every account in its audit log, and list the remaining steps',
     )
+    .option(
+      '--leave-last-copies',
+      'rotate even if a backup in a bucket has the last copy of HSM keys, volumes or objects, which then need the earlier seal',
+    )
     .option('--yes', 'confirm that the server will pause, and that all STS sessions will end')
     .addHelpText(
       'after',
@@ -44,7 +48,10 @@ export function registerRotate(seal: Command): void {
   addServerOptions(withPermitOption(withRequestOptions(command))).action(async (options) => {
     const { data, json, yes } = options;
     if (options.permit) return permitForServer(data, { change: 'rotate' });
-    const input = options.stolen ? { Stolen: true } : {};
+    const input = {
+      ...(options.stolen && { Stolen: true }),
+      ...(options.leaveLastCopies && { LeaveLastCopies: true }),
+    };
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'RotateSeal', input, options)) return;
     if (!yes)
@@ -65,7 +72,7 @@ export function registerRotate(seal: Command): void {
 export async function followRotation(
   state: SealState,
   data: string,
-  { Stolen }: { readonly Stolen?: unknown },
+  { Stolen, LeaveLastCopies }: { readonly Stolen?: unknown; readonly LeaveLastCopies?: unknown },
   json = false,
 ): Promise<void> {
   const isRotating = state.Next === undefined;
@@ -73,6 +80,10 @@ export async function followRotation(
   if (json) printJson(outcome);
   else (isRotating ? showRotated : showChanged)(outcome, data);
   if (!json) print(Stolen ? AFTER_THEFT : afterRoutine(data));
+  if (LeaveLastCopies)
+    printNotice(
+      `Keep the earlier seal until no last copy needs it. To carry those over, see: ${commandLine({ data }, 'status')}`,
+    );
   if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
 }
 

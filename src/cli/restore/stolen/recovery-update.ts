@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { areWellFormed } from '@lockholm/base/aws/credentials';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
 import { assertDefined, FIRST_ACCOUNT } from '@lockholm/base/ids';
-import { retiredPath } from '@lockholm/keys/seal/server-seal';
+import { retiredPath } from '@lockholm/keys/seal/state';
 import { credentialsSection } from '@lockholm/operator/accounts/aws-files';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
 import { COMPANY } from '@lockholm/platform/auth/accounts';
