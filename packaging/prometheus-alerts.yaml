@@ -190,6 +190,15 @@ groups:
           description: "`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and
             connects it again. See docs/kms/custom-key-stores.md or docs/kms/external-key-stores.md for the error
             codes."
+      - alert: LockholmExternalKeyStoreBlocked
+        expr: lockholm_problem{kind="ExternalKeyStoreBlocked"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "`xks-allow-list` lacks the host of a connected external key store, so its keys cannot be used."
+          description: If you trust the host, add the line that `lockholm doctor` shows to the list, and run `lockholm admin
+            reload`. Otherwise have the tenant disconnect the key store.
       - alert: LockholmHsmsLocked
         expr: lockholm_problem{kind="HsmsLocked"} == 1
         for: 5m
@@ -316,6 +325,16 @@ groups:
             fail.
           description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm admin reload`.
             Only `attestation-roots` needs a restart.
+      - alert: LockholmDataFileMissing
+        expr: lockholm_problem{kind="DataFileMissing"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The database, the audit log or the node’s name was removed from the data folder, so the server would not start
+            again.
+          description: If the file was moved, move it back. Otherwise check the backup with `lockholm backup drill` before you
+            stop the server, and restore it with the command that `lockholm status` shows.
       - alert: LockholmXksListenerClosed
         expr: lockholm_problem{kind="XksListenerClosed"} == 1
         for: 0m

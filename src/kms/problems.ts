@@ -1,7 +1,8 @@
 /** Declares the alerts for custom key stores, and the conditions that raise them. */
 
 import type { Problems } from '@lockholm/platform/service/problems';
-import { idsWhere } from '@lockholm/platform/service/problems';
+import { idsWhere, listed } from '@lockholm/platform/service/problems';
+import type { AnyKeyStore } from './model/cloudhsm-key-store.ts';
 import type { startKms } from './start.ts';
 
 type StartedKms = Awaited<ReturnType<typeof startKms>>;
@@ -9,14 +10,20 @@ type KeyStoreStates = readonly {
   readonly id: string;
   readonly state: string;
   readonly error: string | undefined;
+  /** The host of an external store's proxy, if the server may not call it. */
+  readonly unlistedHost?: string | undefined;
 }[];
 
+const stateOf = ({ id, state, error }: AnyKeyStore) => ({ id, state, error });
+
 export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
-  read: async ({ keyStores }) =>
-    [
-      ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
-      ...(await keyStores.allExternal()),
-    ].map(({ id, state, error }) => ({ id, state, error })),
+  read: async ({ keyStores, proxies }) => [
+    ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => stateOf(value))),
+    ...(await keyStores.allExternal()).map((store) => ({
+      ...stateOf(store),
+      unlistedHost: proxies.findUnlistedHost(store),
+    })),
+  ],
   kinds: {
     KeyStoreUnusable: {
       level: 'critical',
@@ -28,6 +35,21 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       // A store without an active HSM connects automatically once it has one, and CloudHSM reports the cause.
       detect: (_, stores) =>
         idsWhere(stores, ({ state, error }) => state === 'FAILED' && error !== 'INSUFFICIENT_CLOUDHSM_HSMS'),
+    },
+    ExternalKeyStoreBlocked: {
+      level: 'critical',
+      minutes: 5,
+      summary:
+        '`xks-allow-list` lacks the host of a connected external key store, so its keys cannot be used.',
+      advice:
+        'If you trust the host, add the line that `lockholm doctor` shows to the list, and run `lockholm admin reload`. ' +
+        'Otherwise have the tenant disconnect the key store.',
+      detect: (_, stores) =>
+        listed(
+          stores?.flatMap(({ id, state, unlistedHost }) =>
+            state === 'CONNECTED' && unlistedHost ? `${id} at ${unlistedHost}` : [],
+          ),
+        ),
     },
     ExternalKeyStoreFailing: {
       level: 'warning',

@@ -3,6 +3,9 @@
  * machine, database, nodes, listeners, settings and multi-party approval.
  */
 
+import { existsSync } from 'node:fs';
+import { restoreCommand } from '@lockholm/backup/inspect';
+import { databasePath, journalPath, nodePath } from '@lockholm/base/files/data-files';
 import type { DiskSpace } from '@lockholm/base/files/disk-gauge';
 import type { DiskSpaceMonitor } from '@lockholm/base/files/disk-monitor';
 import type { JournalBudget } from '@lockholm/platform/api/journal-budget';
@@ -12,6 +15,7 @@ import type { LeaderJobs } from '@lockholm/platform/jobs/leader-jobs';
 import { isReviewOverdue, listActions } from '@lockholm/platform/service/custodians/actions';
 import type { Problems } from '@lockholm/platform/service/problems';
 import { listed } from '@lockholm/platform/service/problems';
+import type { Settings } from '@lockholm/settings/settings';
 import type { SharedSettings } from '@lockholm/settings/shared';
 import type { StartContext } from '@lockholm/settings/start-context';
 import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '@lockholm/settings/xks';
@@ -187,6 +191,16 @@ export const serverProblems = {
         describeEach(trust, ({ use, validity }) =>
           use === 'api' ? undefined : validity?.problem(clock.now()),
         ),
+    },
+    DataFileMissing: {
+      level: 'critical',
+      minutes: 1,
+      summary:
+        'The database, the audit log or the node’s name was removed from the data folder, so the server would not start again.',
+      advice:
+        'If the file was moved, move it back. Otherwise check the backup with `lockholm backup drill` before you stop the server, ' +
+        'and restore it with the command that `lockholm status` shows.',
+      detect: ({ live }) => describeMissingFiles(live.current),
     },
     XksListenerClosed: {
       level: 'critical',
@@ -382,3 +396,11 @@ export const serverProblems = {
 
 const describeEach = (trust: WatchedServer['trust'], describe: (entry: TrustEntry) => string | undefined) =>
   listed(trust.entries().flatMap((entry) => (describe(entry) ? `${entry.name}: ${describe(entry)}` : [])));
+
+/** Names the files without which a single server refuses to start. A running server may not notice their loss. */
+function describeMissingFiles(settings: Settings): string | undefined {
+  if (settings.store !== null) return undefined;
+  const paths = [databasePath, journalPath, nodePath].map((pathIn) => pathIn(settings.data));
+  const missing = listed(paths.filter((path) => !existsSync(path)));
+  return missing && `${missing}. To restore the backup: ${restoreCommand(settings)}`;
+}

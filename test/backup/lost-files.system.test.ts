@@ -177,6 +177,17 @@ test('a seal that is lost while the server runs fails the check', async () => {
   await reportsNothing();
 });
 
+test('a file that the next start needs fails the check as soon as it is gone', async () => {
+  await site.reset();
+  await starts();
+  for (const name of ['node', 'lockholm.db']) {
+    renameSync(join(data, name), join(site.cwd, name));
+    assert.match((await site.run('status --check')).stdout, new RegExp(`DataFileMissing.*/${name}\\. `));
+    renameSync(join(site.cwd, name), join(data, name));
+  }
+  await reportsNothing();
+});
+
 test('an outdated recovery folder fails the check, but one in its safe does not', async () => {
   await site.reset();
   await starts();

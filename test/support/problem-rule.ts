@@ -16,6 +16,7 @@ export interface Reported {
 const OWN_CHECKS: Readonly<Record<string, readonly string[]>> = {
   DiskLow: ['disks'],
   DrillFailed: ['drill'],
+  ExternalKeyStoreBlocked: ['allow-lists'],
   RecoveryFolderOutdated: ['seal-copy', 'recovery'],
 };
 
@@ -58,7 +59,9 @@ async function readAlerts(endpoint: string | undefined): Promise<readonly string
 
 /** Returns the problems of the check `server`, and those of `kinds` whose own check fails. */
 async function readDoctor(operate: (words: string) => Promise<Followed>, kinds: readonly string[]) {
-  const { Findings }: { Findings: readonly NamedFinding[] } = JSON.parse((await operate('doctor --json')).stdout);
+  const { Findings }: { Findings: readonly NamedFinding[] } = JSON.parse(
+    (await operate('doctor --json')).stdout,
+  );
   const failed = Findings.filter(({ Level }) => Level === 'problem');
   return distinct([
     ...failed.flatMap(({ Check, Detail = '' }) => (Check === 'server' ? Detail.split(' ', 1) : [])),

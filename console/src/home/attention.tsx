@@ -7,6 +7,7 @@ import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type UseQueryResult, useQueries } from '@tanstack/react-query';
 import type { ReactElement } from 'react';
 import { UNCHECKED_RESOURCES } from '../../../src/base/aws/keys-at-risk.ts';
+import { isDisconnected } from '../../../src/base/aws/usability.ts';
 import { counted } from '../../../src/base/text/counted.ts';
 import { type ListKeysAtRiskResponse, lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
@@ -77,7 +78,10 @@ export function Attention() {
   );
 }
 
-/** Returns an alert for each key store with a problem, and for each such cluster that has no store. */
+/**
+ * Returns an alert for each key store with a problem, and for each such cluster that has no store. As in
+ * `lockholm status`, a store that its owner has disconnected has no problem.
+ */
 function backendAlerts(backends: Backends): readonly ReactElement[] {
   const stores = backends.stores.isSuccess ? backends.stores.data : [];
   const clusters = (backends.clusters.data ?? []).filter(
@@ -102,13 +106,15 @@ function backendAlerts(backends: Backends): readonly ReactElement[] {
       </Alert>
     );
   return [
-    ...stores.flatMap((store) =>
-      alertFor(
-        `Key store ${store.CustomKeyStoreName}`,
-        `/keys/stores/${store.CustomKeyStoreId}`,
-        storeProblem(store, backends),
+    ...stores
+      .filter((store) => !isDisconnected(store.ConnectionState))
+      .flatMap((store) =>
+        alertFor(
+          `Key store ${store.CustomKeyStoreName}`,
+          `/keys/stores/${store.CustomKeyStoreId}`,
+          storeProblem(store, backends),
+        ),
       ),
-    ),
     ...clusters.flatMap((cluster) =>
       alertFor(
         `Cluster ${cluster.ClusterId}`,

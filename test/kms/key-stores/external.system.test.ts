@@ -211,11 +211,14 @@ test(
       assert.equal(code, 3);
       assert.match(stderr, named);
       assert.match((await lockholm(['doctor', '--json', '--data', data])).stdout, named);
+      const problems = async () => (await lockholm(['status', '--check', '--data', data])).stderr;
+      assert.match(await problems(), /ExternalKeyStoreBlocked/);
       await writeFile(path('allow.yaml'), line);
       await succeeds(check());
       await allow('127.0.0.1');
       await succeeds(lockholm(['admin', 'reload', '--data', data]));
       assert.equal(await decrypt(kms), 'text');
+      assert.doesNotMatch(await problems(), /ExternalKeyStore/);
     } finally {
       kms.destroy();
       await restored.stop();

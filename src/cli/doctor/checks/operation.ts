@@ -42,8 +42,8 @@ export const startLine = (doctorContext: DoctorContext, ...words: readonly strin
     ? systemctl(doctorContext, 'start lockholm')
     : doctorContext.command(...words);
 
-/** The problems of the server that the checks `disks` and `drill` report, also while it is stopped. */
-const CHECKED_SEPARATELY = ['DiskLow', 'DrillFailed'];
+/** The problems of the server that `disks`, `drill` and `allow-lists` report, also while it is stopped. */
+const CHECKED_SEPARATELY = ['DiskLow', 'DrillFailed', 'ExternalKeyStoreBlocked'];
 
 const server: Check = (doctorContext) => {
   const { status, outage, command } = doctorContext;

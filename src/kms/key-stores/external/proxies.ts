@@ -138,6 +138,11 @@ export class XksProxies {
     });
   }
 
+  /** Returns the host of the store's proxy if `xks-allow-list` lacks it. */
+  findUnlistedHost(store: Pick<ExternalStoreRecord, 'endpoint'>): string | undefined {
+    return this.#transport.isListed(hostOf(store)) ? undefined : hostOf(store);
+  }
+
   close(): void {
     this.#transport.close();
   }
@@ -163,8 +168,7 @@ export class XksProxies {
     const sign = (host: string) =>
       aws4.sign({ ...signed, host, headers: { 'Content-Type': 'application/json' } }, credentials).headers ??
       {};
-    const host = store.endpoint.slice('https://'.length).toLowerCase();
-    return membersOf(await this.#transport.post({ host, path, body, pool, sign }));
+    return membersOf(await this.#transport.post({ host: hostOf(store), path, body, pool, sign }));
   }
 }
 
@@ -191,3 +195,6 @@ function bytesOf(member: unknown): Buffer {
   if (typeof bytes === 'string') throw malformed('base64');
   return bytes;
 }
+
+const hostOf = ({ endpoint }: Pick<ExternalStoreRecord, 'endpoint'>): string =>
+  endpoint.slice('https://'.length).toLowerCase();

@@ -148,6 +148,11 @@ export class ProxyTransport {
     }
   }
 
+  /** Whether the server may call this host. */
+  isListed(host: string): boolean {
+    return this.#entryOf(host) !== undefined;
+  }
+
   close(): void {
     this.#pools.destroy();
   }
