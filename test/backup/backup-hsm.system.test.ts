@@ -172,7 +172,7 @@ test('a new unlock code triggers a backup that opens with that code', async () =
   user.unlockCode = data['unlock-code'] ?? '';
 });
 
-test('a cluster with locked HSMs appears in the status and in errors, but raises no alert for the operator', async () => {
+test('a cluster with locked HSMs appears in the status and in errors, but fails no health check', async () => {
   keys.push(await makeKey());
   await server.kill();
   await restart();

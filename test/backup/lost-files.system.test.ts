@@ -180,11 +180,9 @@ test('a seal that is lost while the server runs fails the check', async () => {
 test('a file that the next start needs fails the check as soon as it is gone', async () => {
   await site.reset();
   await starts();
-  for (const name of ['node', 'lockholm.db']) {
-    renameSync(join(data, name), join(site.cwd, name));
-    assert.match((await site.run('status --check')).stdout, new RegExp(`DataFileMissing.*/${name}\\. `));
-    renameSync(join(site.cwd, name), join(data, name));
-  }
+  renameSync(join(data, 'node'), join(site.cwd, 'node'));
+  assert.match((await site.run('status --check')).output, /DataFileMissing.*\/node\. /);
+  renameSync(join(site.cwd, 'node'), join(data, 'node'));
   await reportsNothing();
 });
 

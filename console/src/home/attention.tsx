@@ -164,14 +164,17 @@ function useBackups({ clusters }: Backends) {
       queryFn: () => lockholm.call('DescribeKeyBackup', { ClusterId }),
     })),
   });
-  const problems = queries.map(({ data }) => data?.Problem);
+  const ofServer = queries[0]?.data?.Problem;
   const alerts = ids.flatMap((id, i) => {
+    const { Problem, SecretsProblem } = queries[i]?.data ?? {};
     // A cluster repeats a problem of the server's own backup.
-    if (problems[i] === undefined || (id !== undefined && problems[i] === problems[0])) return [];
+    const isRepeated = id !== undefined && Problem === ofServer;
+    const problems = [isRepeated ? undefined : Problem, SecretsProblem].filter((each) => each !== undefined);
+    if (problems.length === 0) return [];
     const header = `${id === undefined ? 'Your keys' : `The keys of ${id}`} are not safely backed up`;
     return (
       <Alert key={header} type="warning" header={header}>
-        <Prose>{problems[i]}</Prose>
+        <Prose>{problems.join(' ')}</Prose>
       </Alert>
     );
   });

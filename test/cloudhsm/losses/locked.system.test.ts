@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
 import { after, test } from 'node:test';
+import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { waitFor } from '../../support/polling.ts';
 import { printedCommand } from '../../support/printed-commands.ts';
@@ -18,13 +20,12 @@ const site = await Site.start('the server', true);
 after(() => site.stop());
 const key = await site.createKey();
 
-/** Waits for exactly these problems and notices. The site keeps the store's secrets on the server. */
+/** Waits for exactly these problems and notices. */
 function reports(expected: { problems?: string; notices?: string }) {
-  const join = (kinds: readonly string[]) => kinds.filter((kind) => !kind.includes('Secrets')).join();
   return awaitReported(
     (words) => site.operate(words),
     ({ problems, notices }) =>
-      join(problems) === (expected.problems ?? '') && join(notices) === (expected.notices ?? ''),
+      problems.join() === (expected.problems ?? '') && notices.join() === (expected.notices ?? ''),
   );
 }
 
@@ -39,6 +40,16 @@ test('another tenant’s locked store is listed, but does not fail the check', a
   assert.match((await site.operate('status --check')).stdout, /HsmsLocked \(notice.*\(vault\) of account/);
   await reports({ notices: 'HsmsLocked' });
   assert.equal((await site.operate('status')).code, 0);
+});
+
+test('the console learns of the secrets that status reports', async () => {
+  await callOperator(site.path('server'), 'RecordSavedSecrets', { ClusterId: site.clusterId });
+  const { SecretsProblem } = await site.api.call(own, 'DescribeKeyBackup', { ClusterId: site.clusterId });
+  const { Notices } = await callOperator(site.path('server'), 'GetStatus', {});
+  const TagList = [{ Key: SECRETS_TAG, Value: 'elsewhere' }];
+  await site.api.call(cloudhsm, 'TagResource', { ResourceId: site.clusterId, TagList });
+  assert.match(SecretsProblem ?? '', /only known copy/);
+  assert.equal(SecretsProblem, Notices?.find(({ Kind }) => Kind === 'HsmSecretsNotCopied')?.Detail);
 });
 
 test('the operator’s own locked store fails the check, but no health check, until it is unlocked', async () => {

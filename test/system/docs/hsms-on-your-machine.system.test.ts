@@ -146,5 +146,8 @@ test('doctor on the machine finds no fault, and prints the command that unlocks 
     findings.filter(({ IsFault }) => IsFault),
     [],
   );
-  assert.match(findings.find(({ Check }) => Check === 'account')?.Command ?? '', /key-store unlock/);
+  const locked = findings.find(
+    ({ Check, Command = '' }) => Check === 'account' && /key-store unlock/.test(Command),
+  );
+  assert.equal(locked?.Level, 'problem');
 });

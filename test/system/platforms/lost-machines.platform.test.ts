@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
+import { waitFor } from '../../support/polling.ts';
 import { Nodes, SingleServer, type Site } from './lost-machines.ts';
 
 await requireMachines();
@@ -22,6 +23,9 @@ const nodes = new Nodes(network);
  */
 type Follow = (...machines: readonly Machine[]) => Promise<string>;
 
+/** The problems that say that data cannot be read. */
+const UNREADABLE = /ClusterUnavailable|KeyStoreUn|HsmsLocked|HsmKeys|SealFile|DataFileMissing/;
+
 /** `replace` destroys the machine, and does only what its section says. */
 const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promise<unknown> }[] = [
   {
@@ -31,6 +35,7 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
       const server = await single.replaceServer();
       const promoted = await runPrinted(server, await follow(server));
       const [command = ''] = /lockholm key-store restore .*/.exec(promoted) ?? assert.fail(promoted);
+      assert.match((await server.attempt('lockholm status --check')).stderr, UNREADABLE);
       await single.asTenantOnServer(command.replace('FOLDER', 'lockholm-secrets'));
     },
   },
@@ -107,6 +112,11 @@ describe('any one machine can be lost', { concurrency: true }, () => {
           });
           assert.deepEqual(blocks, []);
           await site.readAll();
+          for (const server of site.servers)
+            await waitFor(
+              'the end of the problems',
+              async () => !UNREADABLE.test((await server.attempt('lockholm status --check')).stderr),
+            );
         });
     });
 });

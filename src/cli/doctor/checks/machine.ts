@@ -5,7 +5,9 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { isDisconnected } from '@lockholm/base/aws/usability';
 import { messageOf } from '@lockholm/base/errors';
 import { isInMemory } from '@lockholm/base/files/disks';
 import { assertDefined } from '@lockholm/base/ids';
@@ -177,21 +179,27 @@ const account: Check = async (doctorContext) => {
 };
 
 /**
- * Returns a note for each cluster with an inactive HSM. That is not a problem, because HSMs with manual
- * unlock are locked after every start of their host.
+ * Returns a finding for each cluster with an inactive HSM on this host. As in `lockholm status`, it is a
+ * problem if the cluster's keys cannot be used, unless their owner has disconnected the key store.
  */
 const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileOptions) =>
   Array.fromAsync(Clusters, async ({ ClusterId, Region: region, HsmIds }) => {
-    const { Hsms = [] } = await describeCluster(await ApiClient.open({ ...options, region }), ClusterId);
-    const hsm = Hsms.find(({ HsmId = '', State }) => HsmIds.includes(HsmId) && State !== 'ACTIVE');
-    return (
-      hsm !== undefined &&
-      note(
-        `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd(),
-        commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId),
-      )
-    );
+    const api = await ApiClient.open({ ...options, region });
+    const cluster = await describeCluster(api, ClusterId);
+    const hsm = cluster.Hsms?.find(({ HsmId = '', State }) => HsmIds.includes(HsmId) && State !== 'ACTIVE');
+    if (hsm === undefined) return false;
+    const detail = `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd();
+    const unlock = commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId);
+    const isOutage = cluster.State === 'DEGRADED' && !(await hasDisconnectedStore(api, ClusterId));
+    return isOutage ? problem(detail, unlock, ClusterId) : note(detail, unlock);
   });
+
+/** Whether the cluster's key store is known to be disconnected. The profile may lack the permission to ask. */
+async function hasDisconnectedStore(api: ApiClient, clusterId: string): Promise<boolean> {
+  const found = await api.call(kms, 'DescribeCustomKeyStores', {}).catch(() => undefined);
+  const store = found?.CustomKeyStores?.find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
+  return isDisconnected(store?.ConnectionState);
+}
 
 export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
   running,

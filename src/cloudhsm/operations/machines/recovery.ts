@@ -15,6 +15,7 @@ import { listBackups } from '../../lifecycle/hsm-backups.ts';
 import { markHsmsLost } from '../../lifecycle/mark-lost.ts';
 import { createBackupWithJob } from '../../lifecycle/new-backup.ts';
 import { isSentByServer, requireRecipient } from '../../lifecycle/provide-backup.ts';
+import { describeUncopiedSecrets } from '../../lifecycle/uncopied-secrets.ts';
 import { machineProblem, placeHsm } from '../../machines/placement.ts';
 import {
   type ClusterRecord,
@@ -126,7 +127,7 @@ export const acceptRevertedHsms = operation('AcceptRevertedHsms', {
   },
 });
 
-/** Returns why a new key would not be backed up, or nothing if it would be. */
+/** Returns why a new key would not be backed up, and why a restore would lack the cluster's secrets. */
 export const describeKeyBackup = operation('DescribeKeyBackup', {
   on: noResource,
   accepts: 'all',
@@ -135,7 +136,10 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
   async run({ ClusterId: id }, call, _, { cloudHsm: { clusters, images } }) {
     const cluster = id === undefined ? undefined : requireCluster(await clusters.get(call, id), id).value;
     const Problem = images.whyNotBackedUp(cluster);
-    return Problem === undefined ? {} : { Problem };
+    if (cluster === undefined || images.repository === undefined) return { Problem };
+    const all = await Array.fromAsync(clusters.intact(cluster), ({ value }) => value);
+    const related = all.filter(({ family }) => family === cluster.family);
+    return { Problem, SecretsProblem: describeUncopiedSecrets(cluster, related) };
   },
 });
 

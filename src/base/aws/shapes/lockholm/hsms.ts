@@ -218,7 +218,13 @@ export const hsmOperations = declareOperations({
     documentation:
       'Says whether new keys are backed up: those of the server, or those in the HSMs of a cluster.',
     input: structure({ ClusterId: hsmResourceId }, ['ClusterId']),
-    output: structure({ Problem: doc(text, 'Why new keys are in no backup, and what to do.') }, ['Problem']),
+    output: structure(
+      {
+        Problem: doc(text, 'Why new keys are in no backup, and what to do.'),
+        SecretsProblem: doc(text, 'Why a restore would lack the secrets of the cluster, and what to do.'),
+      },
+      ['Problem', 'SecretsProblem'],
+    ),
   },
 
   GetHsmImage: {
