@@ -32,7 +32,8 @@ import {
 } from './callers/gates.ts';
 import { gatesOfKey } from './callers/key-gates.ts';
 import { findKeyPermissions } from './callers/key-permissions.ts';
-import { type Path, Reach, rankOf, type TenantSearch } from './callers/reach.ts';
+import { type Path, rankOf } from './callers/path-order.ts';
+import { Reach, type TenantSearch } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { Disks } from './shared/disks.ts';
 import type { FoundSubject } from './shared/found-subject.ts';

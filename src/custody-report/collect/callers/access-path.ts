@@ -58,8 +58,8 @@ export interface AccessStep {
   /** The conditions of the step: `if ...` or `unless ...`. */
   readonly conditions: readonly string[];
   /**
-   * False if the step needs a change of permissions, or has a condition that the caller may be unable to meet.
-   * An issuer can meet every condition on the claims of its own tokens.
+   * False if the step needs a change of permissions, or has a condition that the caller may be unable to
+   * meet. An issuer can meet every condition on the claims of its own tokens.
    */
   readonly isCertain: boolean;
   /** Set if the step is assumed, because the search has reached its limit in this account. */

@@ -40,7 +40,8 @@ import { bucketGate, keyGate, newKeyGate } from './gates.ts';
 import { gatesOfKey } from './key-gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
-import { isCertain, type Path, type Reach } from './reach.ts';
+import { isCertain, type Path } from './path-order.ts';
+import type { Reach } from './reach.ts';
 import { findRecipients, type RecipientParts } from './recipients.ts';
 
 interface CallersParts extends RecipientParts {

@@ -1,7 +1,7 @@
 /**
  * Describes the permissions on KMS keys that a reader of a bucket or a disk needs in addition to those on the
- * resource itself. S3 and EC2 call KMS with the reader's permissions, so `s3:GetObject` alone does not read an
- * object under a customer managed key. `policy who-can` shows each missing permission as a condition.
+ * resource itself. S3 and EC2 call KMS with the reader's permissions, so `s3:GetObject` alone does not read
+ * an object under a customer managed key. `policy who-can` shows each missing permission as a condition.
  */
 import type { ConditionValues } from '@lockholm/base/aws/call';
 import { keyArn } from '@lockholm/base/ids';

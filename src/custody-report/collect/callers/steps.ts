@@ -312,7 +312,9 @@ function holderStep(node: PrincipalNode, gate: Gate): AccessStep | undefined {
   };
 }
 
-/** Whether every condition that a trust policy puts on a token concerns one of its claims, such as `HOST:sub`. */
+/**
+ * Whether every condition that a trust policy puts on a token concerns one of its claims, such as `HOST:sub`.
+ */
 const testsOnlyClaims = ({ allow, deny }: CompiledPolicy): boolean =>
   [...allow.filter(({ source }) => source.principal?.values.some(mayBeIssuer) ?? true), ...deny]
     .flatMap(({ source }) => source.conditions)

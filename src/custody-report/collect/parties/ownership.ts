@@ -177,7 +177,9 @@ function runByOwner(
   ];
 }
 
-/** Marks the parties that have a role on the owner's side, such as an HSM user, but may be other companies. */
+/**
+ * Marks the parties that have a role on the owner's side, such as an HSM user, but may be other companies.
+ */
 const separateFacts = (facts: readonly Fact[], people: People): readonly Fact[] =>
   factsOfKind(facts, 'party').flatMap(({ party, kind, owner, basis }) =>
     owner === TENANT && kind !== TENANT && kind !== 'other-account' && people.isSeparate(party)

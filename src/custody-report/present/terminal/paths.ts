@@ -8,8 +8,8 @@ import { joinWords, partyText } from '@lockholm/custody-rules/party-names';
 import { stepLines } from '../words/proof-steps.ts';
 
 /**
- * Returns the line that answers the question chosen with `--question`, followed by its caveats. `asked` is the
- * question's label.
+ * Returns the line that answers the question chosen with `--question`, followed by its caveats. `asked` is
+ * the question's label.
  */
 export const questionLines = (
   { Subject, Stopped, Answer }: ExplainCustodyResponse,
