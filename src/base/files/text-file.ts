@@ -18,7 +18,7 @@ export class TextFileError extends Failure {
   }
 }
 
-export interface TextOptions {
+interface TextOptions {
   /** The size above which the file is refused. The default is 4 MiB. */
   readonly maxBytes?: number;
   /**

@@ -39,7 +39,7 @@ export interface InitPart {
   place(path: InitPath): string;
 }
 
-export interface InitOptions {
+interface InitOptions {
   /**
    * Returns the documents of a valid file even if it is not UTF-8. A start sets this, because the server may
    * have applied such a file already, and only its database can tell.

@@ -8,7 +8,7 @@ import { isObject } from '@lockholm/base/text/json';
 /** Matches the condition operators for which `1.50` and `1.5`, or `True` and `true`, mean the same. */
 const TYPED_OPERATOR = /^(?:For\w+:)?(?:Numeric|Date|Bool|Null)/;
 
-export interface MisreadValue {
+interface MisreadValue {
   readonly path: readonly (string | number)[];
   readonly written: string;
   /** What the value became. It is undefined if the value is a name, such as that of an inline policy. */
