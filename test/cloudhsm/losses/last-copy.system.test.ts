@@ -235,7 +235,7 @@ for (const isReverted of [false, true])
     await assert.rejects(site.createKey(), REFUSED);
 
     const status = (await site.operate('status')).output;
-    const { output } = await site.run(printedCommand(status, 'key-store restore'));
+    const { output } = await site.run(printedCommand(status, `key-store restore ${clone}`));
     const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
     assert.notEqual(connect, '', status + output);
     await site.succeed(isReverted ? `${restore} --yes` : restore);
