@@ -1,7 +1,7 @@
 /**
  * Detects the rollback of an HSM's files. Those files have a *generation*, a counter that only increases, and
- * this module saves its value for each HSM that a command logs in to. A lower number at the next unlock means that an attacker or a
- * restore has brought back old files, in which deleted users and keys may still exist.
+ * this module saves its value for each HSM that a command logs in to. A lower number at the next unlock means
+ * that an attacker or a restore has brought back old files, in which deleted users and keys may still exist.
  */
 
 import { rm } from 'node:fs/promises';

@@ -272,8 +272,8 @@ const expirable = (newestFirst: readonly StoredBackup[]): readonly StoredBackup[
 /**
  * Returns the backups that are older than the cluster's retention, and cannot be the last copy of a KMS key.
  * None expires while the cluster has no HSMs, or while they are reverted or lack a recoverable key. If the
- * HSMs are not checked, a backup stays while it may have a key that the newest backup lacks. No backup expires
- * if the newest backup's key list is damaged.
+ * HSMs are not checked, a backup stays while it may have a key that the newest backup lacks. No backup
+ * expires if the newest backup's key list is damaged.
  */
 async function findExpired(
   cluster: ClusterRecord,

@@ -51,8 +51,8 @@ export interface HsmRecord {
   /** The tampering that the HSM reported; null once it has verified its files again. */
   readonly tampering?: Tampering | null;
   /**
-   * Set if the HSM was reverted to an earlier state, until the owner accepts that state. It is the HSM's count
-   * of its changes when that was found (images/reverts.ts).
+   * Set if the HSM was reverted to an earlier state, until the owner accepts that state. It is the HSM's
+   * count of its changes when that was found (images/reverts.ts).
    */
   readonly revertedTo?: number;
   /** The backup that is made before the HSM is erased. */

@@ -20,8 +20,8 @@ const POLL_MS = 50;
  * Starts connecting a custom key store. The store's connection state shows the outcome. Source: KMS API
  * reference, "ConnectCustomKeyStore".
  *
- * `RotatePassword` is Lockholm's own. It gives a CloudHSM key store that is already connected the new password
- * that every connection gets.
+ * `RotatePassword` is Lockholm's own. It gives a CloudHSM key store that is already connected the new
+ * password that every connection gets.
  */
 export const connectCustomKeyStore = onStore('ConnectCustomKeyStore', {
   readOnly: false,

@@ -26,7 +26,7 @@ const statusOf = async (site: Site) => (await site.operate('status')).output;
 const awaitBackup = (site: Site) =>
   waitFor('the backup', async () => /all in its backup/.test(await statusOf(site)));
 
-/** Runs an `hsm` command as the crypto user of an application, whose logins the owner's client does not see. */
+/** Runs an `hsm` command as an application, whose logins the owner's client does not see. */
 async function asApplication(site: Site, command: string): Promise<string> {
   const addresses = (await site.hsms()).map(({ EniIp }) => `--hsm ${EniIp}`).join(' ');
   return site.succeed(

@@ -128,8 +128,8 @@ export function requireNoneRefused(
 }
 
 /**
- * Unlocks those of the HSMs that are locked. Returns those that are waiting to join, and the ids of those that
- * are refused as reverted.
+ * Unlocks those of the HSMs that are locked. Returns those that are waiting to join, and the ids of those
+ * that are refused as reverted.
  */
 async function unlockLocked(hsms: readonly cloudhsm.Hsm[], opening: HsmUnlocking) {
   const joining: cloudhsm.Hsm[] = [];

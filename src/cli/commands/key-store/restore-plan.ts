@@ -2,7 +2,8 @@
  * Decides how a cluster gets its keys back, and describes what that loses. Planning changes nothing.
  *
  * If an intact HSM with every KMS key remains, only the dead and the reverted HSMs are replaced, and they get
- * their keys from that HSM. Otherwise all HSMs are replaced from one backup, because backups are never merged.
+ * their keys from that HSM. Otherwise all HSMs are replaced from one backup, because backups are never
+ * merged.
  */
 
 import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
@@ -206,7 +207,7 @@ export function planText(plan: RestorePlan): string {
     ...removals,
     `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}${pending}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
-    ...(plan.reverted.length > 0 ? revertedText(plan) : []),
+    ...(plan.reverted.length > 0 ? acceptanceText(plan) : []),
     ...(unread === undefined ? [] : [`${unreadText(unread)} If that is temporary, wait instead.`]),
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
     ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
@@ -215,7 +216,7 @@ export function planText(plan: RestorePlan): string {
 }
 
 /** Offers to keep reverted HSMs, and warns if the backup is older still. */
-const revertedText = ({ report, from }: RestorePlan): readonly string[] => [
+const acceptanceText = ({ report, from }: RestorePlan): readonly string[] => [
   ...(report?.IsOlderThanHsms && from === undefined ? ['That backup is OLDER than the reverted HSMs.'] : []),
   'To keep the HSMs as they are, and give up their lost changes, run `key-store restore` with --accept-reverted instead.',
 ];

@@ -1,6 +1,6 @@
 /**
- * Replaces the password of `kmsuser` while a CloudHSM key store stays connected, as is needed after the loss of
- * an HSM that had the password. The steps are those of connect.ts.
+ * Replaces the password of `kmsuser` while a CloudHSM key store stays connected, as is needed after the loss
+ * of an HSM that had the password. The steps are those of connect.ts.
  *
  * The change ends every session of `kmsuser`. The connection pools of all nodes then log in again, with
  * whichever stored password an HSM accepts, and repeat the calls that were under way. The old password stays
