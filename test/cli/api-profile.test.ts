@@ -30,6 +30,18 @@ test('the advice for an unknown CA overwrites only a profile’s file with one c
   );
 });
 
+test('a missing CA file stops only a call over HTTPS', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));
+  const find = (scheme: string) => {
+    const settings = `endpoint_url = ${scheme}://127.0.0.1:1\nca_bundle = ${join(folder.path, 'none.pem')}`;
+    writeFileSync(join(folder.path, 'config'), `[default]\n${settings}\n`);
+    const profile = resolveProfile(noProfiles(['config', 'credentials']), undefined, {});
+    return findServer({ data: folder.path }, {}, profile);
+  };
+  assert.equal((await find('http')).url, 'http://127.0.0.1:1');
+  await assert.rejects(find('https'), /none\.pem/);
+});
+
 const SERVER = 'endpoint_url = http://127.0.0.1:1\nregion = us-east-1\n';
 
 /**

@@ -287,6 +287,8 @@ test('the commands of the guide work, and leave no plaintext in the data folder'
     (block) => canMount || !block.includes('mount '),
   );
   const other = await lockholm(['account', 'create', '--json', '--data', site.server().data]);
+  // The guide relies on the default of a new account, which this site has turned off.
+  await site.ec2('EnableEbsEncryptionByDefault', {});
   const cwd = site.path('guide');
   mkdirSync(cwd);
   const { code, stdout, stderr } = await runShell([lockholmFunction, ...blocks].join('\n'), {

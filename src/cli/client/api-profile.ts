@@ -168,9 +168,9 @@ export async function findServer(
   const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
   const local = mayUseFolder && usesFolder ? await readClientSettings(options.data) : {};
   const url = named || local.endpoint_url;
-  // Plain HTTP needs no CA, so the trial server's profile keeps working after its folder has moved.
-  const bundle =
-    !url?.startsWith('http:') && (profile.caBundle || (url === local.endpoint_url && local.ca_bundle));
+  const path = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
+  // Plain HTTP needs no CA. The trial server's profile names one, by a path that may be inside a container.
+  const bundle = path && url?.startsWith('http:') && !existsSync(path) ? undefined : path;
   const ca = bundle ? readCaBundle(bundle, profile.name) : undefined;
   const hasOneCertificate = ca?.match(/BEGIN CERTIFICATE/g)?.length === 1;
   const caFile = bundle
