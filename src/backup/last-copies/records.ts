@@ -44,7 +44,7 @@ export interface ImageRecord extends PlacedRecord {
 }
 
 /** A volume or EBS snapshot, from the start of a chain in another place until that place has its captures. */
-export interface DiskRecord extends PlacedRecord {
+interface DiskRecord extends PlacedRecord {
   readonly kind: 'disk';
 }
 

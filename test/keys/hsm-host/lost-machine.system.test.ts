@@ -133,7 +133,7 @@ let clusterId = '';
 
 test('a restore drill opens the backup that has a new key, and the repository has no readable backup of the HSMs', async () => {
   machine = await startMachine('first', SHOP);
-  await shell('first', 'lockholm key-store create vault --profile shop --secrets lockholm-secrets');
+  await shell('first', 'lockholm key-store create vault --profile shop --secrets first/lockholm-secrets');
   await cp(path('first', 'lockholm-secrets'), path('safe'), { recursive: true });
   clusterId = (await clusterOf(shop)).ClusterId ?? '';
   assert.doesNotMatch(
@@ -292,7 +292,7 @@ async function killRestoreAt(step: string): Promise<void> {
 }
 
 test('the restore of erased HSMs can be killed and run again', async () => {
-  await shell('bank', 'lockholm key-store create vault --profile bank --secrets lockholm-secrets');
+  await shell('bank', 'lockholm key-store create vault --profile bank --secrets bank/lockholm-secrets');
   await rename(path('bank', 'lockholm-secrets'), path('bank-safe'));
   const bankDecrypts = await useNewKey(bank);
   const { ClusterId = '', Hsms = [] } = await clusterOf(bank);
