@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-export const PREVIOUS_VERSION = '0.8.0';
-const PREVIOUS_COMMIT = 'ac70c0c2241d7ad7a079837a88a36f6e3b220daf';
+export const PREVIOUS_VERSION = '0.9.0';
+const PREVIOUS_COMMIT = '6ffcc33b045f47d80fed021a188f5b96f3dee60a';
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '..', '..');

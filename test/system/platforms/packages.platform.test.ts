@@ -137,8 +137,6 @@ test('a rollback to the previous release and a second upgrade keep the data', as
   // apt asks before a downgrade.
   await machine.run(guideBlock('sudo previous/opt/lockholm'), { input: 'y\n' });
   await awaitVersion(PREVIOUS_VERSION);
-  // The release notes of 0.9.0 ask for this.
-  await machine.run('rm /var/lib/lockholm/data/spare-images/cluster-*');
   await assertReadable();
   await writeInKeyStore('rolled-back');
 
