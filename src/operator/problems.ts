@@ -3,9 +3,7 @@
  * machine, database, nodes, listeners, settings and multi-party approval.
  */
 
-import { existsSync } from 'node:fs';
 import { restoreCommand } from '@lockholm/backup/inspect';
-import { databasePath, journalPath, nodePath } from '@lockholm/base/files/data-files';
 import type { DiskSpace } from '@lockholm/base/files/disk-gauge';
 import type { DiskSpaceMonitor } from '@lockholm/base/files/disk-monitor';
 import type { JournalBudget } from '@lockholm/platform/api/journal-budget';
@@ -15,7 +13,6 @@ import type { LeaderJobs } from '@lockholm/platform/jobs/leader-jobs';
 import { isReviewOverdue, listActions } from '@lockholm/platform/service/custodians/actions';
 import type { Problems } from '@lockholm/platform/service/problems';
 import { listed } from '@lockholm/platform/service/problems';
-import type { Settings } from '@lockholm/settings/settings';
 import type { SharedSettings } from '@lockholm/settings/shared';
 import type { StartContext } from '@lockholm/settings/start-context';
 import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '@lockholm/settings/xks';
@@ -53,8 +50,10 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly sharedSettings: Pick<SharedSettings, 'differing'>;
 }
 
-/** The problems among nodes, and between a node and PostgreSQL. A single server has none of them. */
+/** The problems that depend on the deployment. Most are among nodes, or between a node and PostgreSQL. */
 export interface NodeHealth {
+  /** Returns the paths without which a single server refuses to start, if they are gone. */
+  missingFiles(): readonly string[];
   databaseProblem(): string | undefined;
   /** Whether calls are waiting for the database, although they may not fail yet. */
   isWaitingForDatabase(): boolean;
@@ -200,7 +199,10 @@ export const serverProblems = {
       advice:
         'If the file was moved, move it back. Otherwise check the backup with `lockholm backup drill` before you stop the server, ' +
         'and restore it with the command that `lockholm status` shows.',
-      detect: ({ live }) => describeMissingFiles(live.current),
+      detect({ health, live }) {
+        const missing = listed(health.missingFiles());
+        return missing && `${missing}. To restore the backup: ${restoreCommand(live.current)}`;
+      },
     },
     XksListenerClosed: {
       level: 'critical',
@@ -396,11 +398,3 @@ export const serverProblems = {
 
 const describeEach = (trust: WatchedServer['trust'], describe: (entry: TrustEntry) => string | undefined) =>
   listed(trust.entries().flatMap((entry) => (describe(entry) ? `${entry.name}: ${describe(entry)}` : [])));
-
-/** Names the files without which a single server refuses to start. A running server may not notice their loss. */
-function describeMissingFiles(settings: Settings): string | undefined {
-  if (settings.store !== null) return undefined;
-  const paths = [databasePath, journalPath, nodePath].map((pathIn) => pathIn(settings.data));
-  const missing = listed(paths.filter((path) => !existsSync(path)));
-  return missing && `${missing}. To restore the backup: ${restoreCommand(settings)}`;
-}

@@ -7,7 +7,7 @@ import { waitFor } from './polling.ts';
 import type { Followed } from './printed-commands.ts';
 
 /** The kinds of a server's problems and notices. */
-export interface Reported {
+interface Reported {
   readonly problems: readonly string[];
   readonly notices: readonly string[];
 }

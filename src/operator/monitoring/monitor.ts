@@ -103,8 +103,8 @@ export class Monitor {
   }
 
   /**
-   * Reads the state and returns all problems and notices. Concurrent calls share one read, and a failed read is itself a
-   * problem.
+   * Reads the state and returns all problems and notices. Concurrent calls share one read, and a failed
+   * read is itself a problem.
    */
   async inspect(): Promise<readonly Problem[]> {
     this.#reading ??= new Promise((done) => void this.#refresh(done));

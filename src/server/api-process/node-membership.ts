@@ -193,6 +193,7 @@ async function watchPostgres(
     },
     peers: { catchUp: catchUp.run, databaseSpace: free },
     health: {
+      missingFiles: () => [],
       databaseProblem: () => catchUp.problem,
       isWaitingForDatabase: () => catchUp.isWaiting,
       clockProblem: () => election.clockProblem,

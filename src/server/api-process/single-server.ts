@@ -17,7 +17,7 @@ import {
 } from '@lockholm/backup/api-process';
 import { BackupError } from '@lockholm/backup/errors';
 import { restoreCommand } from '@lockholm/backup/inspect';
-import { databasePath, journalPath } from '@lockholm/base/files/data-files';
+import { databasePath, journalPath, nodePath } from '@lockholm/base/files/data-files';
 import { freeSpace, keepStartReserve } from '@lockholm/base/files/disk-space';
 import type { Log } from '@lockholm/base/log';
 import { repeat } from '@lockholm/base/scheduling/repeat';
@@ -224,6 +224,8 @@ function watchFolder({ settings: { data }, audit }: OpenApiProcess, sqlite: Sqli
     retryDuringOutages: () => nothing,
     peers: undefined,
     health: {
+      missingFiles: () =>
+        [databasePath(data), journalPath(data), nodePath(data)].filter((path) => !existsSync(path)),
       databaseProblem: nothing,
       isWaitingForDatabase: () => false,
       clockProblem: nothing,

@@ -7,17 +7,17 @@ import { findOutdatedCopies } from '../../doctor/recovery-copies.ts';
 
 type Problem = Status['Problems'][number];
 
-/** Returns the problems of the recovery folder, which the server cannot see. `file` is the configuration file. */
+/** Returns the problems of the recovery folder, which the server cannot see. */
 export function findRecoveryProblems(
   { Seal, SealState }: Status,
   settings: Settings,
-  file: string | undefined,
+  settingsFile: string | undefined,
 ): readonly Problem[] {
   // With `--data`, the settings may be those of another server.
   const isOfServer =
     settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
   if (!isOfServer) return [];
-  return findOutdatedCopies(settings, file && resolve(file)).map(({ Detail, Command }) => ({
+  return findOutdatedCopies(settings, settingsFile && resolve(settingsFile)).map(({ Detail, Command }) => ({
     Kind: 'RecoveryFolderOutdated',
     Alert: 'RecoveryFolderOutdated',
     Level: 'warning',

@@ -194,7 +194,7 @@ const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileO
     return isOutage ? problem(detail, unlock, ClusterId) : note(detail, unlock);
   });
 
-/** Whether the cluster's key store is known to be disconnected. The profile may lack the permission to ask. */
+/** Whether the cluster's key store is known to be disconnected. The profile may be denied the call. */
 async function hasDisconnectedStore(api: ApiClient, clusterId: string): Promise<boolean> {
   const found = await api.call(kms, 'DescribeCustomKeyStores', {}).catch(() => undefined);
   const store = found?.CustomKeyStores?.find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
