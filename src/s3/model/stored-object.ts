@@ -150,7 +150,10 @@ export async function openKey(
   }
 }
 
-/** Calls `openKey` for a stored object. The key of a multipart object is bound to its upload id. */
+/** Returns the generation to which an object's key is bound. For a multipart object, it is the upload id. */
+export const keyGenerationOf = ({ generation, parts }: ObjectRow): string => parts?.upload ?? generation;
+
+/** Calls `openKey` for a stored object. */
 export function openObjectKey(
   bucket: StoredBucket,
   key: string,
@@ -158,14 +161,8 @@ export function openObjectKey(
   call: Opener,
   s3: S3,
 ): Promise<ObjectKey> {
-  const { generation, wrap, parts } = row.value;
-  return openKey(
-    { generation: parts?.upload ?? generation, wrap, context: head.context },
-    bucket,
-    key,
-    call,
-    s3,
-  );
+  const wrapped = { generation: keyGenerationOf(row.value), wrap: row.value.wrap, context: head.context };
+  return openKey(wrapped, bucket, key, call, s3);
 }
 
 /**

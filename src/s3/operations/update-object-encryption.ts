@@ -7,7 +7,7 @@ import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { inheritKeys, recordMaterial, recordSource } from '../model/earlier-keys.ts';
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
-import { openMetadata, openObjectKey } from '../model/stored-object.ts';
+import { keyGenerationOf, openMetadata, openObjectKey } from '../model/stored-object.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { wrapUnderKms } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
@@ -57,9 +57,8 @@ export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption',
       const described = await openMetadata(bucket, key, object, s3);
       const objectKey = await openObjectKey(bucket, key, described, call, s3);
       try {
-        const { generation, parts } = object.value;
         const { context } = described.head;
-        const to = { kmsKey: keyArn, bucketKey, context, generation: parts?.upload ?? generation };
+        const to = { kmsKey: keyArn, bucketKey, context, generation: keyGenerationOf(object.value) };
         const wrap = await wrapUnderKms(objectKey, to, bucket, key, call, s3);
         recordSource(call.record, object.value, bucket);
         recordMaterial(call.record, wrap, bucket, s3.clock.now());

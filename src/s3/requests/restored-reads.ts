@@ -16,7 +16,7 @@ import { inheritKeys } from '../model/earlier-keys.ts';
 import type { VersionHistory } from '../model/migration/retrieval.ts';
 import { CONTEXT_KEY } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
-import { useObject } from '../model/stored-object.ts';
+import { keyGenerationOf, useObject } from '../model/stored-object.ts';
 import type { S3Answer } from '../operation.ts';
 import { operationTable } from '../operations/index.ts';
 import { createRequest, parseRequestTarget, type S3Request } from '../operations/shared/request.ts';
@@ -66,7 +66,7 @@ function describeHistory(
   s3: S3,
 ): Promise<S3Answer> {
   return useObject(bucket, { key, version: query.get('versionId') }, s3, async ({ row: { value }, head }) => {
-    const { wrap, version, modified, generation } = value;
+    const { wrap, version, modified } = value;
     if (wrap.by === 'customer') throw unreadable('CustomerKey');
     const obstacle = wrap.by === 'kms' && (await findObstacle(wrap.keyArn, wrap.materialId));
     if (obstacle === 'destroyed') throw unreadable('KeyDestroyed');
@@ -77,7 +77,7 @@ function describeHistory(
       ...(wrap.by === 'kms' && {
         wrap: { keyArn: wrap.keyArn, dataKey: wrap.dataKey, ...(wrap.of && { of: wrap.of }) },
       }),
-      ...(isInKeyStore && { content: { generation, objectKey: wrap.objectKey } }),
+      ...(isInKeyStore && { content: { generation: keyGenerationOf(value), objectKey: wrap.objectKey } }),
     };
     // Drop the ARN from the encryption context. The live server adds it again, and it differs in another
     // bucket.

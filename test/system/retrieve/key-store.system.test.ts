@@ -52,6 +52,15 @@ await put(Bucket, 'context', 'c', { ...under(key), SSEKMSEncryptionContext: btoa
 await put(Bucket, 'two layers', 'd', { ServerSideEncryption: 'aws:kms:dsse', SSEKMSKeyId: key });
 await put(Bucket, 'tagged', 'e', { ...under(key), Tagging: 'level=secret' });
 await put(Bucket, 'ordinary', 'f');
+const upload = { Bucket, Key: 'parts', UploadId: '' };
+upload.UploadId = (await s3.createMultipartUpload({ Bucket, Key: 'parts', ...under(key) })).UploadId ?? '';
+const Parts = await Array.fromAsync([5 * 1024 ** 2, 1000], async (size, i) => {
+  const { ETag } = await s3.uploadPart({ ...upload, PartNumber: i + 1, Body: randomBytes(size) });
+  return { PartNumber: i + 1, ETag };
+});
+await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts } });
+await put(Bucket, 'moved', 'g', { Tagging: 'a%20b=c%2Bd' });
+await s3.updateObjectEncryption({ Bucket, Key: 'moved', ObjectEncryption: { SSEKMS: { KMSKeyArn: key } } });
 const history = await historyOf(Bucket);
 // A new key is saved before its call returns, and with it everything earlier.
 await createKey();
@@ -83,14 +92,11 @@ test('the live server unwraps no key of a version that the caller may not read',
     deny('kms:Decrypt', { StringEquals: { 'kms:EncryptionContext:team': 'blue' } }),
   );
   assert.match(await retrieve(3), /may not read/);
-  assert.deepEqual(await keysOf(Bucket), ['ordinary', 'plan', 'plan', 'two layers']);
+  const allowed = ['moved', 'parts', 'plan', 'plan', 'two layers'];
+  assert.deepEqual(await keysOf(Bucket), [...allowed, 'ordinary'].sort());
   const events = await eventsOf(data);
   const unwraps = events.filter(({ name, errorCode }) => name === 'UnwrapDataKey' && errorCode === undefined);
-  assert.deepEqual(unwraps.map(({ resources }) => resources[0]?.split('/')[1]).sort(), [
-    'plan',
-    'plan',
-    'two layers',
-  ]);
+  assert.deepEqual(unwraps.map(({ resources }) => resources[0]?.split('/')[1]).sort(), allowed);
   for (const event of unwraps) assert.match(JSON.stringify(event), /user\/rita/);
 });
 

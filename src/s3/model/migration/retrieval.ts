@@ -59,7 +59,7 @@ export interface VersionHistory {
    * bucket's ARN instead of the object's.
    */
   readonly wrap?: { readonly keyArn: string; readonly dataKey: string; readonly of?: 'bucket' };
-  /** The version's generation, and its object key as the data key wrapped it. Set for UnwrapDataKey. */
+  /** The version's wrapped object key, and the generation to which it is bound. Set for UnwrapDataKey. */
   readonly content?: { readonly generation: string; readonly objectKey: string };
 }
 
