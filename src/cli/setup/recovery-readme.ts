@@ -42,6 +42,7 @@ ${SEAL_FILES}  credentials     Root access keys, as profiles for the AWS CLI.
   other files     Certificates, keys and passwords that the configuration names.
 
 The files of the settings "devices" and "xks-allow-list" are not copied here.
+Nor is the PIN file of "seal-pkcs11", or any file that "seal-command" uses.
 Put them back before a restore. Tenants keep the secrets of their key stores.
 
 If the server uses a key host, the seal belongs in the key host's recovery

@@ -183,6 +183,10 @@ export function showWhatToKeep({ settings, recovery, rules, sealNeeds }: Plan): 
     hasSeal
       ? 'It also has the copy of the seal, without which no backup can be restored.'
       : 'The copy of the seal is in the key host’s own recovery folder, which must never reach this machine.',
+    settings.sealPkcs11 !== null &&
+      'It does not have the PIN of seal-pkcs11. A restore needs that PIN and its token, so keep a copy of the PIN off this machine.',
+    settings.sealCommand !== null &&
+      'It does not have the program of seal-command, or its credentials. A restore needs both, so keep copies off this machine.',
     sealNeeds === 'people' && 'Each share holder keeps their own age key.',
     rules && 'Each custodian keeps their own private SSH key.',
   ];
