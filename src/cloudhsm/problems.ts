@@ -94,7 +94,7 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       level: 'critical',
       minutes: 60,
       summary:
-        'The only known copy of an HSM cluster’s secrets is on the machine of the server or of the HSMs, so its keys would be lost with that machine.',
+        'The only known copy of an HSM cluster’s secrets is outdated, or is on the machine of the server or of the HSMs, so its keys would be lost with that machine.',
       advice:
         'The cluster’s owner copies its secrets file to the recovery folder or off the machine, checks the copy with `lockholm key-store drill`, ' +
         'and records it with the command that `lockholm status` shows. The clusters of other tenants are listed there too, but raise no alert.',

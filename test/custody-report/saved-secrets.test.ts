@@ -182,6 +182,8 @@ test('secrets are reported while their only known copy is on a machine that a re
   assert.ok(isReported({ server: 1 }));
   assert.ok(isReported({ hsms: 1 }));
   assert.ok(isReported({ 'recovery-folder': 1, server: 2 }, { uncopiedSince: 2 }));
+  assert.ok(isReported({ 'recovery-folder': 1 }, { uncopiedSince: 2 }));
+  assert.ok(!isReported({ 'recovery-folder': 1, elsewhere: 3 }, { uncopiedSince: 2 }));
   assert.ok(!isReported({}));
   assert.ok(!isReported({ elsewhere: 1, server: 2 }));
   assert.ok(!isReported({ server: 2, 'recovery-folder': 3 }, { uncopiedSince: 2 }));

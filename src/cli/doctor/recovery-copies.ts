@@ -5,12 +5,16 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
+import { shareDisk } from '@lockholm/base/files/disks';
+import type { Status } from '@lockholm/operator/operations/get-status';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import type { Settings } from '@lockholm/settings/settings';
 import { findHarm, readAsRestored } from '../installation/outdated-copy.ts';
 import { findRenewedCertificates, type RenewedCertificate } from '../setup/certificates.ts';
 import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../setup/recovery-folder.ts';
 import { copiesSeal } from '../setup/service.ts';
 import { quoteForShell } from '../terminal/output.ts';
+import { secretsFileName } from '../terminal/secrets-file.ts';
 import { type Finding, fault, note, problem, skipped } from './check.ts';
 
 /**
@@ -18,13 +22,23 @@ import { type Finding, fault, note, problem, skipped } from './check.ts';
  * that is disconnected, as in its safe, or that this user may not read has none. `file` is the absolute path
  * of the configuration file.
  */
-export function findOutdatedCopies(settings: Settings, file: string | undefined): readonly Finding[] {
+export function findOutdatedCopies(
+  settings: Settings,
+  file: string | undefined,
+  clusters: Status['HsmClusters'],
+): readonly Finding[] {
   const { recoveryFolder: folder, seal } = settings;
   if (folder === null) return [];
   const copy = join(folder, SEAL_COPY);
   const comparisons = [
-    () => (copiesSeal(settings) && [seal, copy].every(existsSync) ? [compareSealCopy(seal, copy)] : []),
-    () => (whyNotCompared(settings, folder, file) ? [] : compareCopies(settings, folder, file)),
+    () =>
+      copiesSeal(settings) && [seal, copy].every(existsSync)
+        ? [compareSealCopy(seal, copy), checkSealOutlasted(settings, copy)]
+        : [],
+    () =>
+      whyNotCompared(settings, folder, file)
+        ? []
+        : [...compareCopies(settings, folder, file), ...findMissingSecrets(folder, clusters)],
   ];
   return comparisons
     .flatMap((compare) => {
@@ -45,6 +59,30 @@ export const renewSealCommand = (path: string, copy: string): string =>
 export const compareSealCopy = (path: string, copy: string): Finding | false =>
   !readFileSync(copy).equals(readFileSync(path)) &&
   fault(`${copy} differs from the present seal.`, renewSealCommand(path, copy));
+
+/**
+ * Returns a finding if the backup would outlast the disk that has both the seal and its copy. `lockholm
+ * doctor` also reports the other ways to share a disk, in which the loss of that disk takes the backup too.
+ */
+const checkSealOutlasted = ({ seal, backup }: Settings, copy: string): Finding | false =>
+  backup !== null &&
+  shareDisk(copy, seal) &&
+  (isBucketUrl(backup) || !shareDisk(backup, seal)) &&
+  problem(
+    `${copy} is on the same disk as the seal, so the backup is useless without that disk.`,
+    'lockholm doctor',
+  );
+
+/** Returns a finding for each cluster whose secrets should be in the connected folder, but are not. */
+export const findMissingSecrets = (folder: string, clusters: Status['HsmClusters']): readonly Finding[] =>
+  clusters.flatMap(({ ClusterId, HasSecretsInRecoveryFolder }) => {
+    const file = join(folder, secretsFileName(ClusterId));
+    if (!HasSecretsInRecoveryFolder || existsSync(file)) return [];
+    return fault(
+      `A restore needs the secrets of ${ClusterId}, but ${file} is missing.`,
+      copyCommand('COPY', file),
+    );
+  });
 
 /** Returns why the copies in the folder cannot be compared, or undefined if they can. */
 export function whyNotCompared(

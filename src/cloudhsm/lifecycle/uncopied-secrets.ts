@@ -6,10 +6,10 @@ import type { ClusterRecord } from '../model/cluster.ts';
 
 /**
  * Returns advice if the only known copy of the cluster's secrets is on the machine of the server or of the
- * HSMs. `family` has the clusters that share those secrets through backups, including this one.
+ * HSMs, or is outdated. `family` has the clusters that share those secrets through backups, including this
+ * one.
  *
- * A copy stays known when another is put on the machine to unlock the HSMs, but not when a new unlock code
- * is saved there.
+ * A copy stays known when another is put on the machine to unlock the HSMs, but not when a secret changes.
  */
 export function describeUncopiedSecrets(
   { id, region, state, start, elsewhere, uncopiedSince = -Infinity }: ClusterRecord,
@@ -19,11 +19,15 @@ export function describeUncopiedSecrets(
   if (state !== 'ACTIVE' || (start === 'automatic' && elsewhere === undefined)) return undefined;
   const lastIn = (...places: readonly SecretsPlace[]) =>
     Math.max(...family.flatMap(({ secretsOn }) => places.flatMap((place) => secretsOn?.[place] ?? [])));
-  if (lastIn('server', 'hsms') === -Infinity || lastIn('elsewhere', IN_RECOVERY_FOLDER) > uncopiedSince)
-    return undefined;
+  if (lastIn('elsewhere', IN_RECOVERY_FOLDER) > uncopiedSince) return undefined;
+  const declare = secretsTagCommand(id, 'elsewhere', region);
+  const check = `${openStoreCommand(id, region)} --secrets COPY`;
+  if (lastIn('server', 'hsms') < uncopiedSince)
+    return `The recovery folder is not known to have the current unlock code and password of ${id}. Update its secrets file, and run \`${check}\` with that file. If you keep them in another place off this machine, run \`${declare}\` instead.`;
+  if (lastIn('server', 'hsms') === -Infinity) return undefined;
   const isOnServer = lastIn('server') >= lastIn('hsms');
   const finding = `The only known copy of the secrets of ${id} is on the ${isOnServer ? 'server’s' : 'HSMs’'} machine.`;
-  const move = `Move them off it, and run \`${secretsTagCommand(id, 'elsewhere', region)}\`.`;
-  const copy = ` If the account is the operator’s, you can instead copy them to the recovery folder, on a disk of its own, and run \`${openStoreCommand(id, region)} --secrets COPY\`.`;
+  const move = `Move them off it, and run \`${declare}\`.`;
+  const copy = ` If the account is the operator’s, you can instead copy them to the recovery folder, on a disk of its own, and run \`${check}\`.`;
   return `${finding} ${move}${isOnServer ? copy : ''}`;
 }

@@ -180,8 +180,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
   /**
-   * When the operator last recorded secrets that are only on the server's machine, such as a new unlock code.
-   * Copies that were declared earlier do not count as having them.
+   * When the operator last recorded secrets that have no copy off the server's machine, such as a new unlock
+   * code. Copies that were declared earlier do not count as having them.
    */
   readonly uncopiedSince?: number;
   /** Absent or null if the cluster has no quorum. */

@@ -55,7 +55,7 @@ const cluster = structure(
     UnerasedHsms: listOf(text),
     /** The unerased HSMs that were marked as lost. They are not erased even if their machine returns. */
     LostHsms: listOf(text),
-    /** Set if its secrets were saved in the recovery folder. */
+    /** Set if its secrets were saved in the recovery folder, and no other copy was declared since. */
     HasSecretsInRecoveryFolder: flag,
   },
   [
@@ -124,7 +124,9 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
   LostHsms: of.lost?.flatMap(({ id, markedLost }) => (markedLost === undefined ? [] : id)) ?? [],
-  ...(of.secretsOn?.[IN_RECOVERY_FOLDER] !== undefined && { HasSecretsInRecoveryFolder: true }),
+  ...((of.secretsOn?.[IN_RECOVERY_FOLDER] ?? 0) > (of.secretsOn?.elsewhere ?? 0) && {
+    HasSecretsInRecoveryFolder: true,
+  }),
 });
 
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {

@@ -1,5 +1,5 @@
-import { structure } from '@lockholm/base/aws/operator-shapes';
-import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
+import { flag, structure } from '@lockholm/base/aws/operator-shapes';
+import { IN_RECOVERY_FOLDER, SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
 import { ServiceError } from '@lockholm/base/errors';
 import { rootArn } from '@lockholm/base/ids';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
@@ -12,23 +12,29 @@ import type { Clusters } from '../model/cluster-lookup.ts';
  * the server's machine. The effect is that of setting the tag `lockholm:secrets-on` to `server`, but the tags
  * stay unchanged, because they belong to the tenant and its policies may depend on them. The secrets count as
  * having no other copy, until the tag declares one.
+ *
+ * `NotSaved` records only that the copy in the recovery folder is outdated, if the cluster has one.
  */
 export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
   operatorOperation({
     name: 'RecordSavedSecrets',
-    input: structure({ ClusterId: { type: 'string', pattern: 'cluster-[2-7a-zA-Z]{11,16}' } }),
+    input: structure(
+      { ClusterId: { type: 'string', pattern: 'cluster-[2-7a-zA-Z]{11,16}' }, NotSaved: flag },
+      ['NotSaved'],
+    ),
     output: structure({}),
     readOnly: false,
-    audit: ['ClusterId'],
-    async run({ ClusterId }, call) {
+    audit: ['ClusterId', 'NotSaved'],
+    async run({ ClusterId, NotSaved }, call) {
       const stored = await findCluster(clusters, ClusterId);
       if (stored === undefined)
         throw new ServiceError('NotFoundException', `There is no HSM cluster ${ClusterId}.`);
-      const change = recordSecretsTag([{ Key: SECRETS_TAG, Value: 'server' }], call.time, stored.value);
       call.record.resources.push(rootArn(stored.value.account));
-      await call.commit(
-        putCluster(stored, { ...change, uncopiedSince: change.secretsOn?.server ?? call.time }),
-      );
+      if (NotSaved && stored.value.secretsOn?.[IN_RECOVERY_FOLDER] === undefined) return {};
+      const tags = NotSaved ? [] : [{ Key: SECRETS_TAG, Value: 'server' }];
+      const change = recordSecretsTag(tags, call.time, stored.value);
+      const declared = Object.values({ ...stored.value.secretsOn, ...change.secretsOn });
+      await call.commit(putCluster(stored, { ...change, uncopiedSince: Math.max(call.time, ...declared) }));
       return {};
     },
   });

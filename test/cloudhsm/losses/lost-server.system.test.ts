@@ -166,6 +166,36 @@ test('by default the secrets go to the recovery folder, where the custody report
   assert.match(report.replace(/\s+/g, ' '), /an unlock code and a password, saved on the machine/i);
 });
 
+test('a secrets file that is missing from the connected recovery folder fails the checks', async () => {
+  cpSync(at(secrets), at('moved.txt'));
+  rmSync(at(secrets));
+  const status = await run('lockholm status --check', home, 1);
+  assert.match(status, /RecoveryFolderOutdated.*A restore needs the secrets of cluster-/);
+  assert.match(await run('lockholm doctor', home, 1), /A restore needs the secrets of cluster-/);
+  const [, command = ''] = /Run: (.*)/.exec(status) ?? assert.fail(status);
+  await run(command.replace('COPY', 'moved.txt'), home);
+  assert.doesNotMatch(await problems(), /RecoveryFolderOutdated/);
+});
+
+test('a new unlock code or password fails the checks, until the recovery folder’s file has it', async () => {
+  const login = `--cluster-id ${basename(secrets, '.txt')} --user admin --password-file ${secrets}`;
+  const assertOutdatedUntil = async (line: RegExp, replacement: string) => {
+    await waitFor('the problem', async () => (await problems()).includes('HsmSecretsNotCopied'));
+    const advice = printedCommand(await run('lockholm status', home, 1), 'key-store unlock');
+    const check = advice.replace('COPY', 'disk/safe');
+    assert.match(await run(check, company, 3), /does not have the current/);
+    assert.match(await problems(), /HsmSecretsNotCopied/);
+    writeFileSync(at(secrets), readFileSync(at(secrets), 'utf8').replace(line, replacement));
+    await run(check, company);
+    await waitFor('its end', async () => !(await problems()).includes('HsmSecretsNotCopied'));
+  };
+  const replaced = await run(`lockholm hsm unlock-code replace ${login}`, company);
+  const [, code] = /New unlock code: (.*)/.exec(replaced) ?? assert.fail(replaced);
+  await assertOutdatedUntil(/^unlock-code: /m, `unlock-code: ${code}\nformer-unlock-code: `);
+  await run(`echo new-password | lockholm hsm user change-password ${login} --new-password-file -`, company);
+  await assertOutdatedUntil(/^password: .*/m, 'password: new-password');
+});
+
 test('a tenant’s HSM host uses its own recovery folder, and its doctor reports secrets that stay on it', async (t) => {
   const host = { ...tenant, HOME: at('host') };
   mkdirSync(host.HOME);

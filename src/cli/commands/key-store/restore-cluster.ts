@@ -36,6 +36,7 @@ import { reconnectStore, rotatePassword } from './connect.ts';
 import type { MachineOptions } from './machine-options.ts';
 import { giveUpText, isInBackup, lackText, revertedText, withoutFileText } from './missing-keys.ts';
 import type { OpenedBackup } from './open-backup.ts';
+import { checkRecoveryCopy } from './recovery-copy.ts';
 import {
   isUnreachable,
   type Progress,
@@ -44,7 +45,7 @@ import {
   readReport,
   taskOf,
 } from './restore-plan.ts';
-import { findServerKeeping, recordRecoveryFolder } from './secrets-folder.ts';
+import { findServerKeeping } from './secrets-folder.ts';
 import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 import { findStoreOf, requireStore } from './store.ts';
 
@@ -83,7 +84,9 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
       await restoreFirstHsm(plan, backup, options.zones);
       await writeState(progressFile, { ...progress, isRestored: true });
     }
-    const secretsAdvice = await recordSecrets(plan, options);
+    const file = secrets.unlockCodeFile ?? secrets.passwordFile;
+    const keeper = file === undefined ? undefined : await findServerKeeping(file, api, data);
+    const secretsAdvice = keeper === undefined ? await recordSecrets(plan, file, options) : [];
     const reconnect = async (): Promise<void> => {
       if (name === undefined || !progress.reconnects) return;
       // HSMs from a backup may have an earlier password, which only an administrator can replace.
@@ -97,6 +100,7 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     const lines = [
       await outcomeText(api, clusterId, name),
       ...(await describeRemainingFaults(api, clusterId)),
+      ...(file && keeper ? await checkRecoveryCopy(api, clusterId, file, keeper) : []),
     ];
     return [...lines, ...secretsAdvice].join('\n');
   });
@@ -251,19 +255,14 @@ async function restoreFirstHsm(
 }
 
 /**
- * Tags the cluster for the custody report if the secrets are in the recovery folder, or on the server's or
- * the HSMs' machine. Returns the lines that tell the user how to reset the tag.
+ * Tags the cluster for the custody report if the secrets file is on the server's or the HSMs' machine.
+ * Returns the lines that tell the user how to reset the tag.
  */
 async function recordSecrets(
-  { api, clusterId, secrets }: RestorePlan,
+  { api, clusterId }: RestorePlan,
+  file: string | undefined,
   options: RestoreOptions,
 ): Promise<readonly string[]> {
-  const file = secrets.unlockCodeFile ?? secrets.passwordFile;
-  const server = file === undefined ? undefined : await findServerKeeping(file, api, options.data);
-  if (server !== undefined) {
-    await recordRecoveryFolder(api, clusterId, server);
-    return [];
-  }
   const { Hsms = [], TagList = [] } = await describeCluster(api, clusterId);
   // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
   // the tag records are gone.

@@ -9,7 +9,7 @@ type Problem = Status['Problems'][number];
 
 /** Returns the problems of the recovery folder, which the server cannot see. */
 export function findRecoveryProblems(
-  { Seal, SealState }: Status,
+  { Seal, SealState, HsmClusters }: Status,
   settings: Settings,
   settingsFile: string | undefined,
 ): readonly Problem[] {
@@ -17,7 +17,8 @@ export function findRecoveryProblems(
   const isOfServer =
     settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
   if (!isOfServer) return [];
-  return findOutdatedCopies(settings, settingsFile && resolve(settingsFile)).map(({ Detail, Command }) => ({
+  const file = settingsFile && resolve(settingsFile);
+  return findOutdatedCopies(settings, file, HsmClusters).map(({ Detail, Command }) => ({
     Kind: 'RecoveryFolderOutdated',
     Alert: 'RecoveryFolderOutdated',
     Level: 'warning',

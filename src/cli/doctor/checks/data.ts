@@ -27,6 +27,7 @@ import {
   compareCopies,
   compareSealCopy,
   copyCommand,
+  findMissingSecrets,
   renewSealCommand,
   whyNotCompared,
 } from '../recovery-copies.ts';
@@ -106,13 +107,14 @@ const sealCopy: Check = (doctorContext) => {
 
 /** Checks the recovery folder's copies of files, of the local CA and of the root access keys. */
 const recoveryCopies: Check = async (doctorContext) => {
-  const { settings, file } = doctorContext;
+  const { settings, file, status } = doctorContext;
   const { recoveryFolder: folder } = settings;
   if (folder === null) return skipped('No recovery folder is configured.');
   const obstacle = whyNotCompared(settings, folder, file);
   if (obstacle !== undefined) return skipped(obstacle);
   return passUnless(
     ...compareCopies(settings, folder, file),
+    ...findMissingSecrets(folder, status?.HsmClusters ?? []),
     settings.tls === 'auto' && evaluateAuthorityCopy(join(folder, 'ca.pem'), authorityPath(settings.data)),
     ...(await evaluateRootKeys(doctorContext, join(folder, 'credentials'))),
   );

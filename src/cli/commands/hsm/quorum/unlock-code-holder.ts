@@ -26,7 +26,7 @@ export const stepsAfterReplacement = (clusterId: string, user: string): string =
        ${changePasswordCommand(user)}
   2. Give the holder the former unlock code too. Only that code opens the earlier backups.
   3. Delete the line unlock-code from every copy of the store's secrets file, and erase every other copy of the code.
-     Keep the rest, but erase it from the machines of the server and the HSMs (default: ~/lockholm-secrets/${clusterId}*).
+     Keep the rest, but erase it from the machines of the server and the HSMs (${clusterId}*, in ~/lockholm-secrets or the recovery folder).
   4. Only then tell the custody report, which cannot check it, that the files are gone and an unlock-code holder has the code:
        ${secretsTagCommand(clusterId, 'holder')}
   5. See how to get rid of the earlier backups:

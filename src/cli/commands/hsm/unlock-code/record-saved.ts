@@ -15,3 +15,13 @@ export const recordSavedCode = (data: string, clusterId: string): Promise<string
       'If this machine runs the server, record that for the custody report (Value=hsms if it runs only the HSMs):\n' +
       `  ${secretsTagCommand(clusterId, 'server')}`,
   );
+
+/**
+ * Records that the recovery folder's copy of a cluster's secrets is outdated, so that `lockholm status` fails
+ * until it is updated. Does nothing on a machine other than the server's, and never rejects.
+ */
+export async function recordOutdatedSecrets(data: string, clusterId: string): Promise<void> {
+  await callOperator(data, 'RecordSavedSecrets', { ClusterId: clusterId, NotSaved: true }).catch(
+    () => undefined,
+  );
+}

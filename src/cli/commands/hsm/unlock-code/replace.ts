@@ -18,7 +18,7 @@ import { parsePath } from '../../../terminal/path-argument.ts';
 import { stepsAfterReplacement } from '../quorum/unlock-code-holder.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
-import { recordSavedCode } from './record-saved.ts';
+import { recordOutdatedSecrets, recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 const UPDATE_FILE =
@@ -52,6 +52,7 @@ export function registerReplace(unlockCode: Command): void {
         const isGuarded = await hasQuorum(connection);
         const { unlockCode: code } = await connection.call('replaceUnlockCode', {});
         await keep(code);
+        await recordOutdatedSecrets(options.data, clusterId);
         await connection
           .call('confirmUnlockCode', { unlockKey: publicKeyOfCode(code) })
           .catch((error: Error) => {

@@ -9,6 +9,7 @@ import { addNewPasswordOptions, newPassword } from '../../../hsm-client/new-pass
 import { ownPasswordAdvice } from '../../../hsm-client/quorum-state.ts';
 import { requireRole, roleOption } from '../../../hsm-client/roles.ts';
 import { whereConfirmed } from '../../../hsm-client/unreached.ts';
+import { recordOutdatedSecrets } from '../unlock-code/record-saved.ts';
 
 const UPDATE_SECRETS =
   'A restore needs this password. If the cluster has a secrets file, change every copy, also in the recovery folder.';
@@ -28,8 +29,10 @@ export function registerChangePassword(user: Command): void {
       await requireRole(connection, username, options.role);
       const { receipt } = await connection.call('changePassword', { user: username, password });
       // The saved password file of the default administrator is outdated now.
-      if (username === ADMIN)
+      if (username === ADMIN) {
+        await recordOutdatedSecrets(options.data, connection.peer.clusterId);
         await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
+      }
       return {
         advice: username === who.user ? '' : await ownPasswordAdvice(connection, username),
         members: notReachedIn(receipt),
