@@ -49,6 +49,7 @@ const NOT_REFUSED: Readonly<Record<string, string>> = {
   'sts:GetSessionToken': 'AWS requires no permission, and the session has only that of the user',
   'sts:AssumeRoleWithWebIdentity': 'the caller is the bearer of a token, not a user',
   's3:PostObject': 'the signature is in the form; test/s3/post-form.system.test.ts has such requests',
+  's3:UnwrapDataKey': 'it needs a token from the operator; permissions/rows/s3-keys.ts has such a request',
   's3:PutBucketReplication': 'every request fails as unsupported',
   's3:PutBucketWebsite': 'every request fails as unsupported',
 };
