@@ -199,7 +199,7 @@ test('every example parses', () => {
     assert.ok(problemOf(wrong), wrong);
   assert.deepEqual(
     // A shell expands the home folder before the program sees it.
-    examples.flatMap(({ line }) => problemOf(line.replaceAll(' ~/', ' /home/ana/')) ?? []),
+    examples.flatMap(({ line }) => problemOf(line.replaceAll(' ~/', ' /HOME/')) ?? []),
     [],
   );
 });
