@@ -7,7 +7,8 @@
  * 2. It replicates with a reverted HSM. If it had the lost changes, that HSM would have halted.
  * 3. It lacks a key of the newest backup, although no HSM has counted a change since. This finds the loss of
  *    changes whose author is locked or erased. The author's own count proves nothing then, because an erased
- *    HSM reports 0.
+ *    HSM reports 0. An erased author may also have deleted the key since the backup, so that case is judged
+ *    only if the cluster has an image, which follows each change at once.
  *
  * A reverted HSM reaches its former count after a few changes, so a finding is kept in memory, and the leader
  * records it in the cluster's row. It ends when the HSM is removed, or when the owner accepts its state.
@@ -84,9 +85,10 @@ export class Reverts {
     raiseCounts(history, reported);
     const isUndecided = members.some(({ id }) => host.state(id) === 'active' && !history.reverted.has(id));
     const hasFinding = members.some(({ id }) => history.reverted.has(id));
-    if (isUndecided && (hasFinding || fallen.length > 0)) await this.#confirm(cluster, history, image);
-    this.#addReplicas(cluster, history);
     const mayServe = (id: string) => ['active', 'behind', 'locked'].includes(host.state(id) ?? '');
+    const hasSign = hasFinding || fallen.some((id) => mayServe(id) || image !== undefined);
+    if (isUndecided && hasSign) await this.#confirm(cluster, history, image);
+    this.#addReplicas(cluster, history);
     return {
       reverted: new Map(
         history.reverted.entries().filter(([id]) => cluster.hsms.some((hsm) => hsm.id === id)),

@@ -142,19 +142,39 @@ test('if an intact HSM remains, only the reverted one is replaced', async (t) =>
   assert.match(await asApplication(site, 'key list'), /ledger/);
 });
 
+function deleteFilesAndMark(site: Site, hsmId: string): void {
+  const folder = site.hsmFolder(hsmId);
+  for (const path of [folder, join(dirname(dirname(folder)), 'hsm-marks', hsmId)])
+    rmSync(path, { recursive: true });
+}
+
 test('a reverted HSM is noticed although the lost change was made by an HSM whose files are gone', async (t) => {
   const site = await start(t, 'the server');
   await createKeyAfterSnapshot(site);
   const [author = ''] = await hsmIdsOf(site);
   await site.stopMachine();
   await site.copy(site.path('snapshot'), site.machineFolder);
-  const folder = site.hsmFolder(author);
-  for (const path of [folder, join(dirname(dirname(folder)), 'hsm-marks', author)])
-    rmSync(path, { recursive: true });
+  deleteFilesAndMark(site, author);
   await site.startMachine();
 
   await recover(site);
   assert.match(await asApplication(site, 'key list'), /ledger/);
+});
+
+test('an HSM is not reverted because a lost one had deleted a key since the daily backup', async (t) => {
+  const site = await start(t, 'the server', false);
+  await createKeyAfterSnapshot(site);
+  await site.backUp();
+  await asApplication(site, 'key delete --filter attr.label=ledger');
+  await generateKey(site, 'journal');
+  const [author = '', intact] = await hsmIdsOf(site);
+  await site.stopMachine();
+  deleteFilesAndMark(site, author);
+  await site.startMachine();
+
+  assert.doesNotMatch(await recover(site), /reverted to an earlier state/i);
+  assert.equal((await hsmIdsOf(site))[0], intact);
+  assert.match(await asApplication(site, 'key list'), /journal/);
 });
 
 test('no call fails while one of two HSMs is replaced, and the password of KMS changes', async (t) => {
