@@ -113,9 +113,7 @@ export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): 
 export const newKeyStoreId = (): string =>
   `cks-${createHash('sha256').update(randomUUID()).digest('hex').slice(0, 17)}`;
 
-/**
- * Names a stored password. `next` is the password that a connection attempt is about to set, or has just set.
- */
+/** Names a stored password. `next` is the password that a job is about to set in the HSMs, or has set. */
 export type CredentialName = 'current' | 'next';
 export interface CredentialRow {
   /** Base64. */

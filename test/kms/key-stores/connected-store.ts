@@ -51,10 +51,12 @@ export const clusterOf = (...hsms: readonly HsmMember[]): HsmClusters => ({
   ...WITHOUT_BACKUPS,
 });
 
+export const { credentials: storedCredentials } = kms.stores;
+
 export const parts = {
   ...kms.stores,
   clusters: clusterOf(member('a'), member('b')),
-  credentials: withFaults(kms.stores.credentials, {
+  credentials: withFaults(storedCredentials, {
     passwords: async () => [['current', 'secret'] as const],
   }),
 };
@@ -62,7 +64,11 @@ export const parts = {
 /** Makes each connection to an HSM succeed. `answer` gets its calls, and may leave a login to the default. */
 export function answerAsHsms(
   t: TestContext,
-  answer: (hsmId: string, name: string, request: { readonly handle?: string }) => Promise<object | undefined>,
+  answer: (
+    hsmId: string,
+    name: string,
+    request: { readonly handle?: string; readonly password?: string },
+  ) => Promise<object | undefined>,
 ) {
   const close = t.mock.fn();
   const login = { role: userRoles.indexOf('crypto-user'), session: 1 };

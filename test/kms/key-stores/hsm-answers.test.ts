@@ -9,14 +9,28 @@ import { markPasswordRefused } from '../../../src/kms/key-stores/cloudhsm/connec
 import { Connections } from '../../../src/kms/key-stores/cloudhsm/connections.ts';
 import { connectionFailure, NotConnected } from '../../../src/kms/key-stores/cloudhsm/failures.ts';
 import { findLogin } from '../../../src/kms/key-stores/cloudhsm/find-login.ts';
+import { rotatePassword } from '../../../src/kms/key-stores/cloudhsm/rotate-password.ts';
 import type { HsmMaterial } from '../../../src/kms/model/backend.ts';
 import type { KeyStoreRecord } from '../../../src/kms/model/cloudhsm-key-store.ts';
-import { keyStoreRowId, keyStoreTable } from '../../../src/kms/model/cloudhsm-key-store.ts';
+import {
+  dropCredentials,
+  keyStoreRowId,
+  keyStoreTable,
+  putCredential,
+} from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { newCall } from '../../support/calls.ts';
 import { withFaults } from '../../support/faults.ts';
 import { waitFor } from '../../support/polling.ts';
 import { overwriteRow } from '../../support/rows.ts';
-import { answerAsHsms, clusterOf, member, openPool, parts, store } from './connected-store.ts';
+import {
+  answerAsHsms,
+  clusterOf,
+  member,
+  openPool,
+  parts,
+  store,
+  storedCredentials,
+} from './connected-store.ts';
 
 const keyIn = (n: number): HsmMaterial => ({
   backend: 'hsm',
@@ -123,6 +137,39 @@ test('a login that is refused while the password changes is repeated with the ne
   t.after(() => connections.stop());
   assert.equal(await (await connections.pool(store)).run(async ({ hsmId }) => hsmId), 'a');
 });
+
+for (const [isComplete, first] of [
+  [false, 'is still under way'],
+  [true, 'has ended'],
+] as const)
+  test(`of two simultaneous changes of the password, the slower stores none once the first ${first}`, async (t) => {
+    const { rows } = parts;
+    await save();
+    await rows.commit(await dropCredentials(rows, store, ['next']));
+    await rows.commit(
+      await putCredential(rows, store, 'current', await storedCredentials.seal(store, 'the-old-one')),
+    );
+    let valid: string | undefined = 'the-old-one';
+    answerAsHsms(t, async (hsmId, name, { password }) => {
+      if (hsmId === 'b' && !isComplete) throw new HsmError('unavailable', 'down');
+      if (name === 'login' && password !== valid) throw new HsmError('wrong-credential', 'no');
+      if (name !== 'changePassword') return undefined;
+      if (valid !== 'the-old-one') throw new HsmError('not-allowed', 'the session has ended');
+      valid = password;
+      return {};
+    });
+    const { account, region, id: storeId, attempt } = store;
+    const timer = { account, region, storeId, attempt, replaces: [store.credential.since] };
+    const credentials = withFaults(storedCredentials, {
+      async create() {
+        await rotatePassword(timer, { ...parts, credentials: storedCredentials });
+        return storedCredentials.create(store);
+      },
+    });
+    await assert.rejects(rotatePassword(timer, { ...parts, credentials }));
+    const stored = (await storedCredentials.passwords(store)).map(([, password]) => password);
+    assert.deepEqual(stored, isComplete ? [valid] : [valid, 'the-old-one']);
+  });
 
 test('a refused password fails the store, unless it has been disconnected or reconnected since', async () => {
   for (const [change, state] of [

@@ -12,11 +12,14 @@ import { joinChanges } from '@lockholm/platform/database/table';
 import type { KmsEvent } from '../../model/audit-events.ts';
 import {
   type CredentialRow,
+  credentialRowId,
+  credentialTable,
   dropCredentials,
   holdsCredential,
   isConnected,
   type KeyStoreRecord,
   KMS_USER,
+  keyStoreTable,
   putCredential,
   replaceKeyStore,
   type StoredKeyStore,
@@ -44,7 +47,8 @@ export async function connectStore(timer: AttemptTimer, parts: StoreParts): Prom
   const found = await findLogin(store, parts, true);
   if ('failure' in found) return fail(stored, found.failure, parts);
   try {
-    if (found.with === 'current') await setNewPassword(found.login, store, 'CustomKeyStoreConnecting', parts);
+    if (found.with === 'current')
+      await setNewPassword(found.login, stored, 'CustomKeyStoreConnecting', parts);
     await finish(timer, found.login.hsmId, parts);
   } finally {
     found.login.connection.close();
@@ -67,15 +71,20 @@ async function findConnectingStore(
 /** Saves a new password as `next`, with the audit event `event`, and sets it in the HSMs. */
 export async function setNewPassword(
   login: Login,
-  store: KeyStoreRecord,
+  stored: StoredKeyStore,
   event: KmsEvent['name'],
   parts: StoreParts,
 ): Promise<void> {
-  const { rows, credentials } = parts;
+  const { credentials } = parts;
+  const store = stored.value;
   const kept = await credentials.find(store, 'next');
   const next = kept ?? (await credentials.create(store));
   if (kept === undefined) {
-    const change = await putCredential(rows, store, 'next', next);
+    // Another job for this store may have saved a password meanwhile, or may even have completed its change.
+    const change = joinChanges(
+      credentialTable.insert(credentialRowId(store, 'next'), next),
+      keyStoreTable.expect(stored),
+    );
     await commitWithStoreEvent(store, event, change, { hsmId: login.hsmId }, parts);
   }
   const password = await credentials.open(store, next);

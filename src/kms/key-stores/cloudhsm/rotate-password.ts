@@ -21,8 +21,9 @@ const RETRY_MS = 30_000;
 
 /** Runs the job, unless the store was disconnected, or has got another password, since it was scheduled. */
 export async function rotatePassword(timer: PasswordTimer, parts: StoreParts): Promise<void> {
-  const store = (await findWaitingStore(timer, parts))?.value;
-  if (store === undefined) return;
+  const before = await findWaitingStore(timer, parts);
+  if (before === undefined) return;
+  const store = before.value;
   const repeatIn = (ms: number) =>
     parts.timers.rotatePasswordAt(store, timer.replaces, parts.clock.now() + ms);
   const retryLater = () => parts.rows.commit(repeatIn(RETRY_MS));
@@ -31,7 +32,7 @@ export async function rotatePassword(timer: PasswordTimer, parts: StoreParts): P
     return found.failure.passing ? retryLater() : markPasswordRefused(store, found.failure, parts);
   try {
     if (found.with === 'current')
-      await setNewPassword(found.login, store, 'CustomKeyStorePasswordRotating', parts);
+      await setNewPassword(found.login, before, 'CustomKeyStorePasswordRotating', parts);
   } finally {
     found.login.connection.close();
   }
