@@ -327,7 +327,8 @@ test('a host refuses a second server, even after a restart', async (t) => {
     const where = { host: '127.0.0.1', port: Number(other.address.split(':')[1]) };
     (await connectToHost(where, { psk, identity: serverIdentity(name) }, kind)).resume();
   };
-  await assert.rejects(connectAs('first', HSM_HOST), /not compatible/);
+  for (const kind of [HSM_HOST, { ...VOLUME_HOST, version: VOLUME_HOST.version - 1 }])
+    await assert.rejects(connectAs('first', kind), /not compatible/);
   await connectAs('first');
   await waitFor('the other host to have an owner', async () =>
     existsSync(path('other', 'volume-host-owner')),

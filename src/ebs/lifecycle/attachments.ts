@@ -377,7 +377,7 @@ export class Attachments {
     if (attachment.suspension === undefined) return;
     const { numbers, version } = attachment.suspension;
     const identities = numbers.map((number) => identityOf(attachment, number));
-    await this.#platform.volumeHost.suspend({ attachment: attachment.id, version, identities });
+    await this.#platform.volumeHost.call('suspend', { attachment: attachment.id, version, identities });
   }
 
   /** If a modification is pending, grows the volume on the host and then records the modification's end. */

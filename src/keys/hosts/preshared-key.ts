@@ -24,8 +24,6 @@ export interface HostKind {
   readonly mark: string;
   /** The version of its messages. */
   readonly version: number;
-  /** The version of the previous release, if that differs. Both ends accept it too. */
-  readonly previousVersion?: number;
 }
 
 export const HSM_HOST: HostKind = {

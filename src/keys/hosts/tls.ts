@@ -12,9 +12,8 @@ import { deriveBlocks } from '@lockholm/base/crypto/kdf';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 
-/** Returns the ALPN names of the accepted versions of the messages, newest first. */
-const protocolNames = ({ command, version, previousVersion = version }: HostKind): string[] =>
-  [...new Set([version, previousVersion])].map((each) => `lockholm-${command}/${each}`);
+/** Returns the ALPN name of the version of the messages. */
+const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
 
 /** Returns the version of the messages that the two ends of a connection have agreed on, or 0 without TLS. */
 export const agreedVersion = (socket: Socket): number =>
@@ -46,7 +45,7 @@ export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-    ALPNProtocols: protocolNames(kind),
+    ALPNProtocols: [protocolName(kind)],
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

@@ -9,10 +9,8 @@ import type { DiskSpace } from '@lockholm/base/files/disk-gauge';
 import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
 import { currentParty } from '@lockholm/base/scheduling/party';
 import { Link } from '@lockholm/base/wire/link';
-import { agreedVersion } from '../hosts/tls.ts';
 import type { VolumeErrorCode } from './errors.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
-import { VOLUME_HOST } from './layout.ts';
 import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequest } from './messages.ts';
 
 type VolumeLink = Link<typeof toVolumeHost, VolumeErrorCode>;
@@ -74,8 +72,6 @@ export class VolumeClient {
   readonly #waiting = new Set<() => void>();
   readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
   #link: VolumeLink | undefined;
-  /** The links to hosts of the previous release, which close the connection after an unknown request. */
-  readonly #outdated = new WeakSet<VolumeLink>();
   #prepare: Prepare | undefined;
   #isWanted = false;
   #isClosed = false;
@@ -137,7 +133,6 @@ export class VolumeClient {
       pauseWhenBlocked: false,
       closed,
     });
-    if (agreedVersion(socket) === VOLUME_HOST.previousVersion) this.#outdated.add(link);
     // Use the link only once the host has answered. Just after a crash, the socket may still lead to the old
     // process.
     this.#identify(link).then(
@@ -169,24 +164,6 @@ export class VolumeClient {
   ): Promise<VolumeReply<N> | undefined> {
     const link = this.#link ?? (await this.#connected());
     return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
-  }
-
-  /**
-   * Sends the list of an attachment's suspended holders. A host of the previous release can only revoke them,
-   * so it refuses them until it restarts.
-   */
-  async suspend(request: VolumeRequest<'suspend'>): Promise<void> {
-    const link = this.#link ?? (await this.#connected());
-    if (!this.#outdated.has(link)) await link.call('suspend', request);
-    else for (const identity of request.identities) await link.call('revoke', { identity });
-  }
-
-  /** Returns the identities that have a connection, or undefined if the host is of the previous release. */
-  async listConnected(attachment: string): Promise<readonly string[] | undefined> {
-    const link = this.#link ?? (await this.#connected());
-    return this.#outdated.has(link)
-      ? undefined
-      : (await link.call('listConnected', { attachment })).identities;
   }
 
   /** Returns the free space of a connected remote host, and otherwise an empty list. */

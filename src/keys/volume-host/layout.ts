@@ -51,5 +51,4 @@ export const VOLUME_HOST: HostKind = {
   noun: 'volume',
   mark: 'volumes/host.id',
   version: 5,
-  previousVersion: 4,
 };

@@ -217,10 +217,10 @@ export const toVolumeHost = {
   /**
    * Replaces the list of an attachment's suspended holders, unless the host has one with a higher version.
    * Their connections are closed and refused, but their keys are kept. The list may precede the `attach`, and
-   * lasts until the attachment ends or the host restarts. Since version 5.
+   * lasts until the attachment ends or the host restarts.
    */
   suspend: define(28, struct({ attachment: id, version: u64, identities: list(id) }), empty),
-  /** Lists the holders of an attachment that have a connection. Since version 5. */
+  /** Lists the holders of an attachment that have a connection. */
   listConnected: define(29, struct({ attachment: id }), struct({ identities: list(id) })),
 } as const;
 

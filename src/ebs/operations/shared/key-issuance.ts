@@ -121,10 +121,9 @@ async function withinLimit(
   const expired = validKeys(attachment).filter(
     ({ number, request }) => number !== inUse?.number && request && hasSessionExpired(request, now),
   );
-  const connected = expired.length > 0 ? await volumeHost.listConnected(attachment.id) : undefined;
-  const unused = expired.filter(
-    ({ number }) => connected?.includes(identityOf(attachment, number)) === false,
-  );
+  const connected =
+    expired.length > 0 ? (await volumeHost.call('listConnected', { attachment: attachment.id })).identities : [];
+  const unused = expired.filter(({ number }) => !connected.includes(identityOf(attachment, number)));
   let result = attachment;
   for (const key of unused.toSorted((a, b) => Number(b.isReplaced ?? false) - Number(a.isReplaced ?? false)))
     if (key.isReplaced || isOverLimit(validKeys(result))) result = withKeysRevoked(result, [key.number]);
