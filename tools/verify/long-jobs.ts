@@ -31,6 +31,7 @@ const LONG_FILES = [
   'test/custody-report/who-can.system.test.ts',
   'test/ebs/holders.system.test.ts',
   'test/ebs/mounted.system.test.ts',
+  'test/ebs/rotation.system.test.ts',
   'test/operator/monitoring/alerts.system.test.ts',
   'test/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',

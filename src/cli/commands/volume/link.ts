@@ -16,7 +16,7 @@ import {
   type OptionRequest,
 } from '@lockholm/keys/volume-host/nbd/dial';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
-import type { ProfileOptions } from '../../client/api-profile.ts';
+import { loadProfile, type Profile, type ProfileOptions } from '../../client/api-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 
@@ -27,6 +27,8 @@ export interface LinkOptions extends ProfileOptions {
 /** A volume's address and connection key, with the id of the access key or session that obtained them. */
 interface Target extends NbdTarget {
   readonly accessKeyId: string;
+  /** Whether that is a long-term access key from a file or the environment. */
+  readonly isStoredKey: boolean;
 }
 
 const pauseAfter = exponentialBackoff(100, 3000);
@@ -35,6 +37,11 @@ const pauseAfter = exponentialBackoff(100, 3000);
  * connection key outlives its access key (ebs/lifecycle/holder-checks.ts).
  */
 const profilePauseAfter = exponentialBackoff(1500, 30_000);
+/**
+ * The shortest pause for other credentials. Each reading may run a `credential_process`, or yield a new
+ * session that takes up one of the attachment's connection keys.
+ */
+const RENEWAL_PAUSE_MS = 20_000;
 const ENDED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
 
 /**
@@ -61,7 +68,7 @@ export class Link {
    * unreachable.
    */
   static async open(volumeId: string, options: LinkOptions): Promise<Link> {
-    const { target } = await findTarget(await ApiClient.open(options), volumeId, options);
+    const { target } = await findTarget(await loadProfile(options), volumeId, options);
     const sentinel = await dial(target, [nbdGoOption()]).catch((error: unknown) => {
       throw new Failure(
         `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
@@ -103,18 +110,22 @@ export class Link {
    */
   async #followProfile(closed: AbortSignal): Promise<boolean> {
     for (let refusals = 0; ; ) {
-      await sleep(profilePauseAfter(refusals + 1), undefined, { signal: closed }).catch(() => undefined);
+      const pause = Math.max(
+        profilePauseAfter(refusals + 1),
+        this.#target.isStoredKey ? 0 : RENEWAL_PAUSE_MS,
+      );
+      await sleep(pause, undefined, { signal: closed }).catch(() => undefined);
       if (closed.aborted) return false;
-      let api: ApiClient | undefined;
+      let profile: Profile | undefined;
       try {
-        api = await unlessAborted(ApiClient.open(this.#options), closed);
-        const isNew = api.accessKeyId !== this.#target.accessKeyId;
-        if (isNew && this.#use(await unlessAborted(this.#findSuccessor(api), closed))) return true;
+        profile = await unlessAborted(reloadProfile(this.#options), closed);
+        const isNew = profile.credentials.accessKeyId !== this.#target.accessKeyId;
+        if (isNew && this.#use(await unlessAborted(this.#findSuccessor(profile), closed))) return true;
         refusals = isNew ? refusals + 1 : 0;
       } catch (error) {
         if (closed.aborted) return false;
         // Retry quickly during an outage, because the old access key may be deleted right after it.
-        if (api === undefined || (error instanceof ApiFailure && error.status < 500)) refusals += 1;
+        if (profile === undefined || (error instanceof ApiFailure && error.status < 500)) refusals += 1;
         this.#notify(`stays connected with ${this.#target.accessKeyId}. ${reasonOf(error)}`);
       }
     }
@@ -143,17 +154,17 @@ export class Link {
   /** Updates the address and the key after a refused connection. Returns false if the key has ended. */
   async #refresh(): Promise<boolean> {
     if (await hasEnded(this.#target)) return false;
-    return this.#use(await this.#findSuccessor(await ApiClient.open(this.#options)));
+    return this.#use(await this.#findSuccessor(await reloadProfile(this.#options)));
   }
 
   /**
-   * Returns the target for the client's credentials, or undefined if the present key has ended. The link
+   * Returns the target for the profile's credentials, or undefined if the present key has ended. The link
    * never continues after that, because another machine or a restore may have changed the volume in between.
    */
-  async #findSuccessor(api: ApiClient): Promise<Target | undefined> {
+  async #findSuccessor(profile: Profile): Promise<Target | undefined> {
     const { identity } = this.#target;
     try {
-      const { target, replaces } = await findTarget(api, this.#volumeId, this.#options, identity);
+      const { target, replaces } = await findTarget(profile, this.#volumeId, this.#options, identity);
       return target.identity === identity || replaces === identity ? target : undefined;
     } catch (error) {
       if (error instanceof ApiFailure && ENDED.has(error.code)) return undefined;
@@ -174,21 +185,33 @@ export class Link {
   }
 }
 
+/**
+ * Loads the profile again, and runs a `credential_process` again if it has printed a long-term access key.
+ */
+async function reloadProfile(options: LinkOptions): Promise<Profile> {
+  const profile = await loadProfile(options);
+  const isCachedForever = profile.renew !== undefined && profile.credentials.sessionToken === undefined;
+  // Credentials are cached for each environment, so a copy of it has none.
+  return isCachedForever ? loadProfile(options, { ...process.env }) : profile;
+}
+
 /** Fetches the volume's address and connection key. `replaces` is what the server has checked. */
 async function findTarget(
-  api: ApiClient,
+  profile: Profile,
   VolumeId: string,
-  { address }: LinkOptions,
+  options: LinkOptions,
   Replaces?: string,
 ): Promise<{ readonly target: Target; readonly replaces: string | undefined }> {
+  const api = new ApiClient(profile, options);
   const reply = await api.call(lockholm, 'GetVolumeConnection', { VolumeId, Replaces });
   const target = {
     host: reply.Host ?? withoutBrackets(api.endpoint.hostname),
     port: reply.Port,
-    ...address,
+    ...options.address,
     identity: reply.Identity,
     psk: Buffer.from(reply.PreSharedKey, 'hex'),
     accessKeyId: api.accessKeyId,
+    isStoredKey: profile.renew === undefined && profile.credentials.sessionToken === undefined,
   };
   return { target, replaces: reply.Replaces };
 }
