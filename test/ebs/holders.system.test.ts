@@ -332,6 +332,12 @@ test('a key outlives its session only while the session could be obtained again'
   await Promise.all(ended.map(stops));
   assert.deepEqual(await Array.fromAsync(kept, opens), [true, true]);
 
+  // A rotation of the access key behind an expired session lets the client continue with a new session.
+  const [, ofRotated = assert.fail()] = ended;
+  const credentials = credentialsIn(await iam('CreateAccessKey', { UserName: 'rotated' }));
+  assert.ok(await opens(await connection(volume, await ofJob({ credentials }), ofRotated.identity)));
+  assert.ok(!(await opens(ofRotated)));
+
   // At the limit, the oldest unused key of an expired session makes room.
   using disk = await NbdClient.open(inUse);
   await connection(crowded);

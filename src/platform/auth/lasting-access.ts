@@ -71,8 +71,13 @@ export async function authenticateAgain(
     if ((await rows.get(userOrRoleTable, id)) === undefined)
       return revokedFor('a user or role that obtained the session was deleted');
   if (hasSessionExpired(request, now)) {
-    const owner = originKey === undefined ? undefined : await findKeyOwner(rows, originKey);
-    if (owner !== undefined && 'outcome' in owner) return owner;
+    const originId = session.via?.[0] ?? (session.source || session.account);
+    const owner = originKey === undefined ? undefined : await findKeyOwner(rows, originKey, originId);
+    // Only suspend: the access key may have been rotated, and the client can continue with a new session.
+    if (owner !== undefined && 'outcome' in owner)
+      return suspendedFor(
+        'the session has expired, and the access key that obtained it is deleted or inactive',
+      );
     if (!(await mayAssumeAgain(rows, permissions, session)))
       return suspendedFor('the session has expired, and its role can no longer be assumed in the same way');
   }
@@ -82,10 +87,10 @@ export async function authenticateAgain(
   return isRevoked ? suspendedFor('the operator has revoked all sessions') : signer.caller;
 }
 
-async function findKeyOwner(rows: Rows, accessKeyId: string, ownerId?: string): Promise<Caller | Lapse> {
+async function findKeyOwner(rows: Rows, accessKeyId: string, ownerId: string): Promise<Caller | Lapse> {
   const key = await rows.get(accessKeyTable, accessKeyId);
   // Also compare the owner, because an init file can create a key with the id of a deleted key.
-  if (key === undefined || (ownerId !== undefined && ownerId !== (key.value.user ?? key.value.account)))
+  if (key === undefined || ownerId !== (key.value.user ?? key.value.account))
     return revokedFor('the access key was deleted');
   if (key.value.status !== 'Active') return suspendedFor('the access key is inactive');
   return (await findKeySigner(key, rows))?.caller ?? revokedFor('the user was deleted');
