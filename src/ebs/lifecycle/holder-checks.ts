@@ -7,6 +7,7 @@
  * a new access key, even if a script deletes the old one at once. A check that fails changes nothing.
  */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { repeatSerially } from '@lockholm/base/scheduling/repeat';
 import type { Term } from '@lockholm/base/scheduling/term';
@@ -41,6 +42,11 @@ import { findLapse } from '../requests/holder-access.ts';
 import { arnOf, findVolume } from '../resources.ts';
 
 const CHECK_MS = 5_000;
+/**
+ * Each key lengthens the pause by a millisecond, about eight times what its check takes. The limit keeps two
+ * checks well within a minute.
+ */
+const MAX_EXTRA_PAUSE_MS = 10_000;
 
 type Outcome = Lapse['outcome'] | 'resumed';
 /** The lapses that one check has found, by the key's identity. */
@@ -56,6 +62,8 @@ const eventNames: Readonly<Record<Outcome, string>> = {
 export class HolderChecks {
   readonly #ec2: Ec2;
   #earlier: Findings = new Map();
+  /** The number of keys in the last check. */
+  #keyCount = 0;
 
   constructor(ec2: Ec2) {
     this.#ec2 = ec2;
@@ -64,7 +72,10 @@ export class HolderChecks {
   /** Repeats the check during this node's term as the leader. Returns a function that waits for its end. */
   lead({ signal }: Term): () => Promise<void> {
     const report = (error: Error) => this.#ec2.log.warn('connection keys could not be checked', { error });
-    const running = repeatSerially({ tickMs: CHECK_MS, report }, signal, () => this.run(signal));
+    const running = repeatSerially({ tickMs: CHECK_MS, report }, signal, async () => {
+      await delay(Math.min(this.#keyCount, MAX_EXTRA_PAUSE_MS), undefined, { signal, ref: false });
+      await this.run(signal);
+    });
     return () => running;
   }
 
@@ -76,11 +87,13 @@ export class HolderChecks {
     const remember = (error: unknown): void => void failures.push(error);
     const settling: Promise<void>[] = [];
     await peers?.catchUp();
+    this.#keyCount = 0;
     for (const volume of await listAttached(rows)) {
       const { attachment } = volume;
       // Every request of a suspended account is refused, and its volumes are not served.
       if (attachment?.state !== 'attached' || accountsBehind(volume).some(backup.isSuspended)) continue;
       for (const key of validKeys(attachment)) {
+        this.#keyCount += 1;
         await yieldIfDue();
         signal?.throwIfAborted();
         await this.#check(volume, attachment, key, found).catch(remember);
