@@ -191,9 +191,9 @@ test('a suspension outlasts a late attach and a late list, and ends with a newer
   const volume = await newVolume(client, SIZE);
   const { id, key, identity, psk } = volume;
   const suspend = (version: number, ...identities: string[]) =>
-    client.suspend({ attachment: identity, version, identities });
+    client.call('suspend', { attachment: identity, version, identities });
   using open = await NbdClient.open(volume);
-  assert.deepEqual(await client.listConnected(identity), [identity]);
+  assert.deepEqual((await client.call('listConnected', { attachment: identity })).identities, [identity]);
   await suspend(2, identity);
   await open.closed;
   await suspend(1);
@@ -209,7 +209,7 @@ test('the host proves the end of a key only after a revocation or a detachment, 
   for (const name of ['revoke', 'detach'] as const) {
     const volume = { ...(await newVolume(client, SIZE)), host: '127.0.0.1' };
     const { identity } = volume;
-    await client.suspend({ attachment: identity, version: 1, identities: [identity] });
+    await client.call('suspend', { attachment: identity, version: 1, identities: [identity] });
     assert.equal(await hasEnded(volume), false);
     await client.call(name, { identity, attachment: identity });
     assert.equal(await hasEnded(volume), true);
