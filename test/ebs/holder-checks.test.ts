@@ -42,11 +42,10 @@ async function withOldKeys(t: TestContext, ...holders: readonly string[]) {
     events: { begin: () => ({ time: 1 }), commit: (change: RowsChange) => rows.commit(change) },
     permissions: new CallerPermissions(rows),
     volumeHost: {
-      call: async (_: string, { identity }: { identity: string }) =>
-        requireUp() && host.revoked.push(identity),
-      async suspend({ identities }: { identities: readonly string[] }) {
+      async call(name: string, { identity, identities }: { identity: string; identities: string[] }) {
         requireUp();
-        host.suspended = identities;
+        if (name === 'revoke') host.revoked.push(identity);
+        else host.suspended = identities;
       },
     },
   } as unknown as Ec2;
@@ -111,7 +110,21 @@ test('a client from before the upgrade gets its old key again, and the next acce
     [first.number, second.number, (await issue(second.attachment, 'first')).number],
     [1, 1000, 1],
   );
-  assert.deepEqual(untiedHoldersOf(second.attachment), [{ arn: `${IAM}:user/ana` }]);
+  // Whoever fetched the old key before the upgrade still has it.
+  assert.deepEqual(
+    untiedHoldersOf(second.attachment).map(({ arn }) => arn),
+    [`${IAM}:user/ana`, `${IAM}:root`],
+  );
+});
+
+test('the report names the key of a session that began before the upgrade', () => {
+  const isUntied = (session: object): boolean => {
+    const key = { number: 1000, holder: { arn: `${IAM}:role/jobs` }, request: { caller: { session } } };
+    return untiedHoldersOf({ keyHolders: [], keys: [key] } as unknown as Attachment).length > 0;
+  };
+  assert.deepEqual([{}, { via: ['AROAFIRST'] }].map(isUntied), [true, true]);
+  const known = [{ originKey: 'AKIAANA', via: ['AIDAANA'] }, { via: [`${IAM}:oidc-provider/example.com`] }];
+  assert.deepEqual(known.map(isUntied), [false, false]);
 });
 
 test('a holder that cannot be checked keeps its key, and the others are still checked', async (t) => {

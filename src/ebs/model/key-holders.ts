@@ -8,6 +8,7 @@
  */
 
 import { deriveBlocks } from '@lockholm/base/crypto/kdf';
+import { lacksOrigin } from '@lockholm/platform/auth/session-origin';
 import type { Attachment, ConnectionKey, KeyHolder } from './rows.ts';
 
 /** Numbers start beyond those of 0.9.0, whose nodes can still issue keys during a rolling upgrade. */
@@ -63,10 +64,18 @@ export function holdersOf(attachment: Attachment | undefined): readonly KeyHolde
 export const suspendedHoldersOf = (attachment: Attachment | undefined): readonly KeyHolder[] =>
   attachment ? distinctPrincipals(validKeys(attachment).filter((key) => isStopped(attachment, key))) : [];
 
-/** Returns the holders of working keys from 0.9.0, which are not tied to an access key or session. */
+function isUntied({ number, request }: ConnectionKey): boolean {
+  const session = request?.caller.session;
+  return number < FIRST_KEY_NUMBER || (session !== undefined && lacksOrigin(session));
+}
+
+/**
+ * Returns the holders of working keys that 0.9.0 or one of its sessions obtained. The server does not know
+ * which access keys and users are behind them, so removing one of those does not end the key.
+ */
 export const untiedHoldersOf = (attachment: Attachment | undefined): readonly KeyHolder[] =>
   attachment
-    ? distinctPrincipals(validKeys(attachment).filter((key) => !key.request && !isStopped(attachment, key)))
+    ? distinctPrincipals(validKeys(attachment).filter((key) => isUntied(key) && !isStopped(attachment, key)))
     : [];
 
 /** Adds a key, or replaces the record of the key with the same number. */

@@ -48,6 +48,10 @@ export async function originClaims(
 /** Whether an entry of the claim `via` is a user or role, and not an account or an identity provider. */
 export const isEntityId = (id: string): boolean => /^A(?:IDA|ROA)/.test(id);
 
+/** Whether the origin of a session is unknown, because 0.9.0 issued it or the first session of its chain. */
+export const lacksOrigin = ({ originKey, via = [] }: SessionClaims): boolean =>
+  originKey === undefined && via.every(isEntityId);
+
 /**
  * Returns whether each principal in a session's chain may still assume the next role. The requests that
  * assumed those roles are not known, so a step fails only if the policies allow no request at all.

@@ -60,7 +60,7 @@ function connectionKeyNotes({ attachment }: Disk): readonly string[] {
     ...about(
       untiedHoldersOf(attachment),
       (names) =>
-        `The connection key of ${names} is from before an upgrade, and does not end with an access key or session. To end it, run lockholm volume revoke.`,
+        `A connection key of ${names}, or its session, is from before an upgrade, and may outlast the access key or user that obtained it. To end it, run lockholm volume revoke.`,
     ),
     ...about(
       suspendedHoldersOf(attachment),

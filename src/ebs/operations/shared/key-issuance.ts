@@ -122,7 +122,9 @@ async function withinLimit(
     ({ number, request }) => number !== inUse?.number && request && hasSessionExpired(request, now),
   );
   const connected =
-    expired.length > 0 ? (await volumeHost.call('listConnected', { attachment: attachment.id })).identities : [];
+    expired.length > 0
+      ? (await volumeHost.call('listConnected', { attachment: attachment.id })).identities
+      : [];
   const unused = expired.filter(({ number }) => !connected.includes(identityOf(attachment, number)));
   let result = attachment;
   for (const key of unused.toSorted((a, b) => Number(b.isReplaced ?? false) - Number(a.isReplaced ?? false)))
