@@ -31,7 +31,6 @@ export type {
   HsmMember,
   HsmSharing,
   QuorumGap,
-  SavedSecrets,
   UnreachableClusters,
 } from './hsms/hsm-facts.ts';
 

@@ -38,8 +38,8 @@ const isDecided = ({ value, version }: Stored<EncryptionDefaults>): boolean =>
   value.isEnabled || value.keyArn === undefined || version > 1;
 
 async function hasUnencrypted(rows: Reader, prefix: string): Promise<boolean> {
+  // A damaged row is no reason to store new data unencrypted.
   for (const table of [volumeTable.as<ImageRecord>(), snapshotTable.as<ImageRecord>()])
-    // A damaged row is no reason to store new data unencrypted.
     for await (const row of scanAllPastDamage(rows, table, prefix))
       if (!isDamaged(row) && row.value.dataKey === undefined) return true;
   return false;

@@ -18,7 +18,9 @@ export async function assertProblemRule(site: Site, keys: readonly StoreKey[]): 
   await awaitReported(
     (words) => site.operate(words),
     ({ problems, notices }) => {
-      const [fails, isListed] = [problems, notices].map((kinds) => kinds.some((kind) => UNREADABLE.test(kind)));
+      const [fails, isListed] = [problems, notices].map((kinds) =>
+        kinds.some((kind) => UNREADABLE.test(kind)),
+      );
       if (isReadable) return !fails && !isListed;
       if (isLocked) return notices.includes('HsmsLocked') && !problems.includes('HsmsLocked');
       return fails === true || (isListed === true && problems.includes('HsmUnavailable'));
