@@ -152,3 +152,31 @@ test('a bucket policy names only actions that exist, whether or not they are imp
   const Action = ['S3:deleteOBJECT', 's3:ReplicateObject', 's3:RekeyObjects', 's3:*Torrent', 's3:GetObjec?'];
   assert.equal((await deny({ Action })).status, 204);
 });
+
+test('a Deny is refused if one of its actions applies to none of its resources', async () => {
+  await s3('PUT', '/kinds');
+  const [bucket, objects] = ['arn:aws:s3:::kinds', 'arn:aws:s3:::kinds/*'];
+  const put = (members: object) => {
+    const Statement = { Effect: 'Deny', Principal: '*', ...members };
+    return s3('PUT', '/kinds?policy', { body: JSON.stringify({ Statement }) });
+  };
+  for (const [Action, Resource] of [
+    ['s3:DeleteObject', bucket],
+    ['s3:DeleteObject*', bucket],
+    [['s3:DeleteObject', 's3:DeleteBucket'], objects],
+  ]) {
+    const { code, text } = await put({ Action, Resource });
+    assert.equal(code, 'MalformedPolicy', String(Action));
+    assert.match(text, /does not apply to any resource\(s\) in statement<\/Message><Detail>s3:Delete/);
+  }
+  for (const members of [
+    { Action: ['s3:DeleteObject', 's3:DeleteBucket'], Resource: [bucket, objects] },
+    { Action: ['s3:DeleteObject', 's3:DeleteBucket'], Resource: `${bucket}*` },
+    { Action: ['s3:DeleteObject', 's3:DeleteBucket'], Resource: '*' },
+    { Action: 's3:Delete*', Resource: bucket },
+    { Action: '*', Resource: objects },
+    { Action: 's3:DeleteObject', NotResource: bucket },
+    { NotAction: 's3:DeleteObject', Resource: bucket },
+  ])
+    assert.equal((await put(members)).status, 204, JSON.stringify(members));
+});

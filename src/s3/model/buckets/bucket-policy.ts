@@ -20,9 +20,15 @@ import { isBlocked, reachOf } from './public-access.ts';
 
 /** The maximum policy size (S3 user guide, "Policies and permissions in Amazon S3"). */
 const MAX_POLICY_BYTES = 20 * 1024;
-/** AWS's actions and Lockholm's own, in lower case. */
-const ACTIONS: ReadonlySet<string> = new Set(
-  [...awsActions, ...Object.keys(effects)].map((name) => `s3:${name.toLowerCase()}`),
+
+type ResourceType = (typeof awsActions)[string];
+
+/** AWS's actions and Lockholm's own, in lower case, with the type of resource that each applies to. */
+const ACTIONS: ReadonlyMap<string, ResourceType> = new Map(
+  Object.keys({ ...awsActions, ...effects }).map((name) => [
+    `s3:${name.toLowerCase()}`,
+    awsActions[name] ?? 'other',
+  ]),
 );
 
 /**
@@ -58,18 +64,40 @@ function checkStatement(
   if (invalid !== undefined) throw malformedPolicy('Policy has invalid action', { Detail: invalid });
   if (!resource?.values.every((name) => isResourceOfBucket(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');
+  // S3 also refuses such an Allow. It is accepted here, because it grants nothing by mistake.
+  if (effect === 'Deny' && !action.not && !resource.not) {
+    const types = new Set(resource.values.flatMap(typesMatchedBy));
+    const Detail = action.values.find((name) => !namesAction(name, budget, types));
+    if (Detail !== undefined)
+      throw malformedPolicy('Action does not apply to any resource(s) in statement', { Detail });
+  }
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
   // These principal types could never match an S3 caller in Lockholm.
   if (principal?.values.some(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated'))
     throw malformedPolicy('Invalid principal in policy');
 }
 
-/** Whether the pattern matches an action of S3. A Deny of any other pattern would protect nothing. */
-function namesAction(pattern: string, budget: StepBudget): boolean {
+/**
+ * Whether the pattern matches an action of S3, and one for a resource of the `types` if they are given. A
+ * Deny of any other pattern would protect nothing.
+ */
+function namesAction(pattern: string, budget: StepBudget, types?: ReadonlySet<ResourceType>): boolean {
   const name = pattern.toLowerCase();
-  if (name === '*' || ACTIONS.has(name)) return true;
+  const applies = (type: ResourceType) => types?.has(type) ?? true;
+  if (name === '*') return true;
+  const exact = ACTIONS.get(name);
+  if (exact !== undefined) return exact === 'other' || applies(exact);
   const glob = compileWildcards(name);
-  return name.startsWith('s3:') && ACTIONS.values().some((action) => matches(glob, action, budget));
+  return (
+    name.startsWith('s3:') &&
+    ACTIONS.entries().some(([action, type]) => applies(type) && matches(glob, action, budget))
+  );
+}
+
+/** Returns the types of resource that an ARN pattern can match. A `*` also matches the slash before a key. */
+function typesMatchedBy(resource: string): readonly ResourceType[] {
+  if (resource.includes('/')) return ['object'];
+  return resource.includes('*') ? ['bucket', 'object'] : ['bucket'];
 }
 
 /** Whether the pattern can match the bucket or an object in it. */
