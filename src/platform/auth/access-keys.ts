@@ -53,15 +53,21 @@ export const accessKeyTable = defineTable<AccessKey>({
 });
 
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
-const RANDOM_CHARACTERS = 16;
+const ID_LENGTH = 20;
 
 /**
- * Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for an XKS proxy), then 16 base32 characters
- * with 80 random bits.
+ * The start of a session's id. The letters after AWS's ASIA let a `--dev` server recognize a session that was
+ * sent without its token, although sessions are not stored.
  */
-export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
+export const SESSION_ID_PREFIX = 'ASIALK';
+
+/**
+ * Returns an id in AWS's format: 20 characters, of which those after the prefix are random base32. The prefix
+ * XKSA is for an XKS proxy.
+ */
+export function newAccessKeyId(prefix: 'AKIA' | 'XKSA' | typeof SESSION_ID_PREFIX = 'AKIA'): string {
   let id: string = prefix;
-  for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomBelow(BASE32.length)];
+  while (id.length < ID_LENGTH) id += BASE32[randomBelow(BASE32.length)];
   return id;
 }
 

@@ -9,7 +9,7 @@
 import type { Caller, SessionClaims } from '@lockholm/base/aws/call';
 import { parseAccountId, rootArn } from '@lockholm/base/ids';
 import type { Engine } from '@lockholm/keys/engine/protocol/messages';
-import { newAccessKeyId } from './access-keys.ts';
+import { newAccessKeyId, SESSION_ID_PREFIX } from './access-keys.ts';
 import { entityArn, type Role, type User } from './directory/entity.ts';
 import { credentialOriginOf } from './people.ts';
 import { SKEW_MS } from './sigv4/time.ts';
@@ -121,7 +121,7 @@ export async function newSession(
   engine: Engine,
   claims: Omit<SessionClaims, 'accessKeyId'>,
 ): Promise<NewSession> {
-  const complete = { accessKeyId: newAccessKeyId('ASIA'), ...claims };
+  const complete = { accessKeyId: newAccessKeyId(SESSION_ID_PREFIX), ...claims };
   const token = encodeSession(complete);
   const { secret } = await engine.call('sessionSecret', { keyId: claims.key, claims: claimsBytes(token) });
   return { claims: complete, token, secret };

@@ -151,6 +151,21 @@ test('an access key that the server issued is refused after its deletion, a rese
   assert.equal(await callerOf('111122223333'), 'arn:aws:iam::111122223333:root');
 });
 
+test('the ID of a session is refused without its token', async () => {
+  const call = anyCaller(server);
+  const session = credentialsIn(succeeded(await call('sts:GetFederationToken', { Name: 'guest' })));
+  const callerOf = async (more: object) => {
+    const credentials = { accessKeyId: session.accessKeyId, secretAccessKey: 'any', ...more };
+    const { text } = await call('sts:GetCallerIdentity', {}, { credentials });
+    return element(text, 'Arn') || element(text, 'Code');
+  };
+  assert.match(await callerOf(session), /:federated-user\/guest$/);
+  assert.equal(await callerOf({}), 'InvalidClientTokenId');
+  assert.equal(await callerOf({ sessionToken: 'test' }), 'InvalidClientTokenId');
+  // A developer's shell may still have a session from AWS.
+  assert.match(await callerOf({ accessKeyId: 'ASIAIOSFODNN7EXAMPLE', sessionToken: 'other' }), /:root$/);
+});
+
 test("a website open in a developer's browser cannot use the server", async () => {
   for (const refused of [
     { host: 'rebound.example.com' },

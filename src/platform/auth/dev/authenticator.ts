@@ -9,7 +9,7 @@ import type { Clock } from '@lockholm/base/clock';
 import { type AccountId, FIRST_ACCOUNT, parseAccountId, type Region, rootArn } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { Rows } from '../../database/rows-contract.ts';
-import { accessKeyTable } from '../access-keys.ts';
+import { accessKeyTable, SESSION_ID_PREFIX } from '../access-keys.ts';
 import type {
   Authenticated,
   Authenticator,
@@ -140,7 +140,9 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     const { rows } = this.#parts;
     if (!ACCESS_KEY_ID.test(accessKeyId)) return undefined;
     const key = await rows.get(accessKeyTable, accessKeyId);
-    if (key === undefined && !(await wasDeleted(rows, accessKeyId))) return undefined;
+    const wasIssued =
+      key !== undefined || accessKeyId.startsWith(SESSION_ID_PREFIX) || (await wasDeleted(rows, accessKeyId));
+    if (!wasIssued) return undefined;
     const signer = key && (await findKeySigner(key, rows));
     if (signer === undefined) throw unrecognized();
     return signer.caller;
