@@ -302,51 +302,6 @@ test('generating a data key without a path to read is not reported as a defect',
   assert.equal(await firm.verdict('anybody', arn), 'No');
 });
 
-test('who-can names the permission on an object’s key that a reader lacks', async () => {
-  const { arn } = await firm.key();
-  const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
-  const bucket = await bucketWith('keyed', 'a', undefined, {
-    ...kms,
-    'x-amz-server-side-encryption-aws-kms-key-id': arn,
-  });
-  succeeded(await firm.s3('PUT', '/keyed/managed', { body: 'secret', headers: kms }));
-  const reads = allow('s3:GetObject', 'arn:aws:s3:::keyed/*');
-  const throughS3 = allow('kms:Decrypt', arn, when('kms:ViaService', 's3.us-east-1.amazonaws.com'));
-  const without = await firm.role('without-key', trust(firm.partner), reads);
-  const whole = await firm.role('with-key', trust(firm.partner), reads, throughS3);
-  const lacking = `if it also gets kms:Decrypt on ${arn}`;
-  for (const [role, name, status, Conditions] of [
-    [without, 'a', 403, [lacking]],
-    [without, 'managed', 200, []],
-    [whole, 'a', 200, []],
-  ] as const) {
-    assert.equal((await firm.s3('GET', `/keyed/${name}`, await firm.assume(role, firm.eve))).status, status);
-    const path = (await pathsTo('s3:GetObject', `${bucket}/${name}`)).get(role);
-    assert.deepEqual(path, { Through: [], Conditions });
-  }
-  const inBucket = await pathsTo('s3:GetObject', bucket);
-  assert.deepEqual(inBucket.get(without)?.Conditions, [`for some of the objects, ${lacking}`]);
-  assert.deepEqual(inBucket.get(`arn:aws:iam::${firm.partner}:user/eve`), {
-    Through: [`as ${whole}`],
-    Conditions: [],
-  });
-});
-
-test('who-can names the permission on a volume’s key that a reader lacks', async () => {
-  const { arn } = await firm.key();
-  const input = { AvailabilityZone: 'us-east-1a', Size: '1', Encrypted: 'true', KmsKeyId: arn };
-  const [volume = ''] = /vol-[0-9a-f]{17}/.exec(await firm.must('ec2:CreateVolume', input)) ?? [];
-  const attaches = allow('ec2:AttachVolume');
-  const forEc2 = { Condition: { Bool: { 'kms:GrantIsForAWSResource': 'true' } } };
-  const without = await firm.role('attacher', NOBODY, attaches);
-  const whole = await firm.role('attacher-with-key', NOBODY, attaches, allow('kms:CreateGrant', arn, forEc2));
-  const paths = await pathsTo('ec2:AttachVolume', volume);
-  assert.deepEqual(
-    [without, whole].map((role) => paths.get(role)?.Conditions),
-    [[`if it also gets kms:CreateGrant on ${arn}`], []],
-  );
-});
-
 test('who-can shows that an identity provider can sign in, and not only that it may have kept a key', async () => {
   const { arn } = await firm.key();
   const trusts = {

@@ -62,6 +62,8 @@ export interface AccessStep {
    * meet. An issuer can meet every condition on the claims of its own tokens.
    */
   readonly isCertain: boolean;
+  /** True if the caller may use none of the keys of the data, so that this step reads nothing today. */
+  readonly lacksKeys?: boolean;
   /** Set if the step is assumed, because the search has reached its limit in this account. */
   readonly unexamined?: AccountId | undefined;
 }

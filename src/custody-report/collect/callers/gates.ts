@@ -62,13 +62,13 @@ export interface Gate {
 
 /** What a reader of a bucket or a disk needs of the keys that encrypt it: see key-permissions.ts. */
 export interface KeyPermissions {
-  /** The KMS action that the reader needs on each key, and the gates of those keys. */
-  readonly action: string;
-  readonly gates: readonly Gate[];
-  /** The conditions that no policy in the search decides, each in the form `if ...`. */
-  readonly conditions: readonly string[];
-  /** Whether the objects have different keys, so that a reader may be able to read only some. */
-  readonly isPerObject: boolean;
+  /** For each key, its own gate, and its gate for the calls that S3 or EC2 makes for the reader. */
+  readonly gates: readonly { readonly direct: Gate; readonly viaService: Gate }[];
+  /** The ARNs of the keys whose policies the viewer cannot see. */
+  readonly hidden: readonly string[];
+  readonly hasCustomerKey: boolean;
+  /** The number of keys of any kind. If there are several, a reader may be able to read only some objects. */
+  readonly count: number;
 }
 
 const ASSUME_ROLE = 'sts:AssumeRole';

@@ -16,11 +16,13 @@ export const mayImprove = (path: Path, known: Path | undefined): boolean =>
   known === undefined || (!isCertain(known) && isCertain(path));
 
 /**
- * Orders paths for `whoCan`: 0 if certain, 1 if it changes permissions, 2 if it has a condition, and 3 if it
- * needs credentials that were obtained in the past. A way that is open now must not hide behind those.
+ * Orders paths for `whoCan`: 0 if certain, 1 if it changes permissions, 2 if it has a condition, 3 if it
+ * needs credentials that were obtained in the past, and 4 if it lacks a permission. A way that is open now
+ * must not hide behind the last two.
  */
 export function rankOf(path: Path): number {
   const uncertain = path.filter((step) => !step.isCertain);
+  if (uncertain.some(({ lacksKeys }) => lacksKeys)) return 4;
   if (uncertain.some(usesKeptCredentials)) return 3;
   if (uncertain.some(({ conditions }) => conditions.length > 0)) return 2;
   return uncertain.length > 0 ? 1 : 0;

@@ -237,12 +237,17 @@ export class Reach {
         await yieldIfDue();
         budget.spend(node, 1);
         const step = isOverBudget ? unexaminedStep(node, to) : await this.#step(node, gate, to);
-        if (!step || !outranks([step, ...rest], known)) continue;
-        found.set(node.name, [step, ...rest]);
+        const path = this.#pathThrough(step, node, gate, rest);
+        if (!path || !outranks(path, known)) continue;
+        found.set(node.name, path);
         const gateOfNode = this.#gates.get(node);
-        if (gateOfNode !== undefined) queue.push({ gate: gateOfNode, rest: [step, ...rest], to: node });
+        if (gateOfNode !== undefined) queue.push({ gate: gateOfNode, rest: path, to: node });
       }
     return found;
+  }
+
+  #pathThrough(step: AccessStep | undefined, node: PrincipalNode, gate: Gate, rest: Path): Path | undefined {
+    return step && [...withKeyPermissions(step, node, gate, this.#steps), ...rest];
   }
 
   /**
@@ -362,7 +367,6 @@ export class Reach {
       const narrowed = await this.#narrowed.getOrInsertComputed(gate, () => this.#narrow(gate));
       step = this.#steps.find(from, narrowed);
     }
-    if (step && gate.keyPermissions) return withKeyPermissions(step, from, gate.keyPermissions, this.#steps);
     return step ?? (to && this.#heldStep(from, to));
   }
 
