@@ -12,6 +12,7 @@ import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { assertDefined, parseAccountId } from '@lockholm/base/ids';
+import { addressText } from '@lockholm/base/net/address';
 import { HSM_HOST } from '@lockholm/keys/hosts/preshared-key';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import { tenantMachineId } from '@lockholm/keys/hsm-host/tenant-machine-id';
@@ -21,7 +22,7 @@ import { ignoreError } from '../client/task.ts';
 import { Failure } from '../terminal/failure.ts';
 import { parseAddress } from './selection.ts';
 
-/** An HSM as the server describes it. `LocalHost` is its IP address if it runs on this machine, behind NAT. */
+/** An HSM as the server describes it. `LocalHost` is its IP address if it runs on this machine. */
 export type LocatedHsm = cloudhsm.Hsm & { readonly LocalHost?: string };
 
 /** Whether a host in the account's list is the one whose data folder has this `hostId`. */
@@ -43,7 +44,17 @@ export async function locateHsms(
   const listed = await api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
   const { Clusters = [] } = listed?.Machines.find((machine) => isSameMachine(machine, host.id)) ?? {};
   const own = Clusters.flatMap(({ HsmIds }) => HsmIds);
-  return hsms.map((hsm) => (own.includes(hsm.HsmId ?? '') ? { ...hsm, LocalHost: host.address } : hsm));
+  return hsms.map((hsm) => (own.includes(hsm.HsmId ?? '') ? withLocalHost(hsm, host.address) : hsm));
+}
+
+/** Also replaces the address in the HSM's message, which may suggest a command with `--hsm`. */
+function withLocalHost(hsm: cloudhsm.Hsm, host: string): LocatedHsm {
+  const reported = parseAddress(hsm.EniIp ?? '');
+  const StateMessage = hsm.StateMessage?.replaceAll(
+    `--hsm ${addressText(reported)}`,
+    `--hsm ${addressText({ ...reported, host })}`,
+  );
+  return { ...hsm, LocalHost: host, ...(StateMessage !== undefined && { StateMessage }) };
 }
 
 async function findRunningHost(data: string): Promise<{ id: string; address: string } | undefined> {

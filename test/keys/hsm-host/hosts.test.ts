@@ -158,6 +158,10 @@ test('the file of a deleted backup is erased when its host is back, and stays re
 test('--hsms-on with several machines accepts only those', () => {
   assert.deepEqual(trustedAddress({ HsmId: ONE, EniIp: 'b:7' }, 'a,b'), { host: 'b', port: 7 });
   assert.throws(() => trustedAddress({ HsmId: ONE, EniIp: 'evil:7' }, 'a,b'), /not one of a,b/);
+  const behindNat = { HsmId: ONE, EniIp: 'b:7', LocalHost: '127.0.0.2' };
+  for (const named of [undefined, 'a,b'])
+    assert.deepEqual(trustedAddress(behindNat, named), { host: '127.0.0.2', port: 7 });
+  assert.throws(() => trustedAddress(behindNat, 'a,c'), /not one of a,c/);
 });
 
 test('a new HSM goes to the host of its zone, and never leaves the hosts reserved for its account', () => {

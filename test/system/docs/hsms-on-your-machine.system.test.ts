@@ -96,6 +96,11 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
   );
 });
 
+test('the host can be restored from secrets outside its recovery folder, which it keeps', async () => {
+  const restore = 'lockholm init --as tenant-hsm-host --restore SECRETS-FOLDER --profile shop --dry-run';
+  assert.match(await shell(restore), /^recovery-folder: .*lockholm-secrets$/m);
+});
+
 test('doctor notes that the backup of the server lacks these keys', async () => {
   const output = await shell('lockholm doctor --config server.yaml --data server || true');
   assert.match(output, /NOTE hsm-backup: No backup of this server has the keys of key store vault/);

@@ -89,7 +89,9 @@ function planFor(name: KindName, given: Answers, restore: string | undefined): H
   if (other !== undefined)
     throw refusal(`--${other} is for a server or another machine, and not for this ${kind.title}.`);
   const layout = layoutFor(given.folder, kind.unit.manager);
-  const recovery = restore === undefined ? {} : { 'recovery-folder': resolve(restore) };
+  // A tenant restores from its key stores' secrets, which need not be in the recovery folder of its host.
+  const keepsFolder = restore === undefined || (kind.owner === 'tenant' && existsSync(layout.settings));
+  const recovery = keepsFolder ? {} : { 'recovery-folder': resolve(restore) };
   const copy = restore && join(resolve(restore), settingsCopyFor(listOf(given.zones)));
   const plan = planMachine(name, layout, { ...earlierAnswers(name, layout, copy), ...recovery, ...given });
   if (existsSync(layout.settings)) requireSameAnswers(plan);
