@@ -85,10 +85,9 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
   assert.deepEqual(readdirSync(path('lockholm-secrets')), ['lockholm.yaml', 'recovery-key.txt']);
   machine = await startHost();
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
-  assert.match(
-    await shell(`${commands}\nls ${DATA}/hsm`),
-    /connected\n +added by .*\n +on your own premises\nhsm-\w+\nhsm-\w+\n$/,
-  );
+  const output = await shell(`${commands}\nls ${DATA}/hsm`);
+  assert.match(output, /connected\n +added by .*\n +on your own premises\nhsm-\w+\nhsm-\w+\n$/);
+  await shell(/aws cloudhsmv2 tag-resource .*/.exec(output)?.[0] ?? assert.fail(output));
   const MachineId = (await listed())[0]?.MachineId ?? '';
   await assert.rejects(
     (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),

@@ -179,14 +179,23 @@ const account: Check = async (doctorContext) => {
 };
 
 /**
- * Returns a finding for each cluster with an inactive HSM on this host. As in `lockholm status`, it is a
- * problem if the cluster's keys cannot be used, unless their owner has disconnected the key store.
+ * Returns a finding for each cluster with an inactive or reverted HSM on this host. As in `lockholm status`,
+ * an inactive HSM is a problem if the cluster's keys cannot be used, unless their owner has disconnected the
+ * key store.
  */
 const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileOptions) =>
   Array.fromAsync(Clusters, async ({ ClusterId, Region: region, HsmIds }) => {
     const api = await ApiClient.open({ ...options, region });
     const cluster = await describeCluster(api, ClusterId);
-    const hsm = cluster.Hsms?.find(({ HsmId = '', State }) => HsmIds.includes(HsmId) && State !== 'ACTIVE');
+    const own = cluster.Hsms?.filter(({ HsmId = '' }) => HsmIds.includes(HsmId)) ?? [];
+    const reverted = own.find(({ StateCode }) => StateCode === 'REVERTED');
+    if (reverted !== undefined)
+      return problem(
+        `${reverted.HsmId} of ${ClusterId} was reverted to an earlier state.`,
+        commandLine({ profile: options.profile, region }, 'key-store', 'restore', ClusterId),
+        ClusterId,
+      );
+    const hsm = own.find(({ State }) => State !== 'ACTIVE');
     if (hsm === undefined) return false;
     const detail = `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd();
     const unlock = commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId);
