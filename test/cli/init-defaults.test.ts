@@ -46,5 +46,5 @@ test('a preview is turned on only on request', async () => {
   }
   assert.deepEqual(await previewsOf({}), []);
   assert.deepEqual(await previewsOf({ 'self-hosted': 'no' }), []);
-  assert.deepEqual(await previewsOf({ 'hsm-allow-list': '10.0.0.0/8' }), ['hsm-allow-list']);
+  assert.deepEqual(await previewsOf({ 'xks-listen': '127.0.0.1:4569' }), ['xks-listen']);
 });

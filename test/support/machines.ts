@@ -102,11 +102,13 @@ export class Network implements AsyncDisposable {
 
   /**
    * Boots a new machine, which all machines know as `NAME` and `NAME.example.com`. If an earlier machine with
-   * this name was destroyed, the new one replaces it, and has its address.
+   * this name was destroyed, the new one replaces it, and has its address. With `link`, the machine is on
+   * another bridge instead, and the other machines do not know its name.
    */
-  async startMachine(name: string): Promise<Machine> {
+  async startMachine(name: string, link?: Link): Promise<Machine> {
     const id = `m${this.#machines.length}`;
-    const machine = new Machine(this, this.#sources, { id, name, address: this.#register(name) });
+    const place = link ?? { bridge: 'bridge', address: this.register(name) };
+    const machine = new Machine(this, this.#sources, { id, name }, place);
     this.#machines.push(machine);
     await machine.create();
     return machine;
@@ -117,7 +119,7 @@ export class Network implements AsyncDisposable {
    * listen there, and reach the machines by their names.
    */
   async addAddress(name: string): Promise<string> {
-    const address = this.#register(name);
+    const address = this.register(name);
     // Without a hardware address of its own, a bridge takes another one whenever a machine comes or goes.
     await this.run(`
       ip link set lo up
@@ -128,12 +130,18 @@ export class Network implements AsyncDisposable {
   }
 
   /** Adds the name to the network's file `hosts`, and returns its address. */
-  #register(name: string): string {
+  register(name: string): string {
     if (!this.#names.includes(name)) this.#names.push(name);
     const addressOf = (each: string): string => `10.99.0.${this.#names.indexOf(each) + 10}`;
     const hosts = this.#names.map((each) => `${addressOf(each)} ${each}.example.com ${each}\n`);
     writeFileSync(join(this.folder, 'hosts'), `127.0.0.1 localhost\n${hosts.join('')}`);
     return addressOf(name);
+  }
+
+  /** Gives a registered name a new address, and returns it. The old address is not used again. */
+  renumber(name: string): string {
+    this.#names[this.#names.indexOf(name)] = `former-${name}`;
+    return this.register(name);
   }
 
   /** Returns an empty disk, which `Machine.mount` takes. */
@@ -150,6 +158,13 @@ export class Network implements AsyncDisposable {
     for (const disk of this.#disks) disk[Symbol.dispose]();
     await rm(this.folder, { recursive: true, force: true });
   }
+}
+
+/** Where a machine is plugged in. */
+interface Link {
+  readonly bridge: string;
+  readonly address: string;
+  readonly gateway?: string;
 }
 
 /** What every machine starts from: the root folder of Debian, and Lockholm's package. */
@@ -201,6 +216,7 @@ export class Machine {
   readonly address: string;
   readonly #network: Network;
   readonly #sources: Sources;
+  readonly #link: Link;
   /**
    * Names this machine's interface and network namespace. Unlike its name, a replacement does not inherit it.
    */
@@ -217,10 +233,12 @@ export class Machine {
   constructor(
     network: Network,
     sources: Sources,
-    names: Readonly<Record<'id' | 'name' | 'address', string>>,
+    names: Readonly<Record<'id' | 'name', string>>,
+    link: Link,
   ) {
     this.name = names.name;
-    this.address = names.address;
+    this.address = link.address;
+    this.#link = link;
     this.#network = network;
     this.#sources = sources;
     this.#id = names.id;
@@ -232,23 +250,30 @@ export class Machine {
   /** Makes the root folder and the interface, and boots. `Network.startMachine` calls this. */
   async create(): Promise<void> {
     const id = this.#id;
+    const { bridge, gateway } = this.#link;
     // A replacement has the same hardware address too, so the other machines' ARP caches stay right.
     const hardware = `02:00:00:00:00:${Number(this.address.split('.')[3]).toString(16).padStart(2, '0')}`;
     await mkdir(this.#folder);
     await this.#network.run(`
       cd '${this.#folder}'
       mkdir changes work root
-      mount -t overlay overlay -o 'lowerdir=${this.#sources.debian},upperdir=changes,workdir=work' root
+      ${this.#mountRoot}
       echo ${this.name} > root/etc/hostname
       : > root/etc/fstab
       tr -d - < /proc/sys/kernel/random/uuid > root/etc/machine-id
       rm -r root/etc/systemd/system/*.wants
       ip netns add ${id}
-      ip link add ${id} master bridge up type veth peer name eth0 netns ${id} address ${hardware}
+      ip link add ${id} master ${bridge} up type veth peer name eth0 netns ${id} address ${hardware}
       ip -netns ${id} address add ${this.address}/24 dev eth0
       ip -netns ${id} link set eth0 up
       ip -netns ${id} link set lo up`);
+    if (gateway !== undefined) await this.#network.run(`ip -netns ${id} route add default via ${gateway}`);
     await this.boot();
+  }
+
+  /** The command that mounts the root folder, when it runs in the machine's folder. */
+  get #mountRoot(): string {
+    return `mount -t overlay overlay -o 'lowerdir=${this.#sources.debian},upperdir=changes,workdir=work' root`;
   }
 
   /** Starts a machine that is off, and waits until systemd has started all units. */
@@ -319,6 +344,11 @@ export class Machine {
     return (await waitFor(script, succeeds, { pauseMs: 500, describe })).stdout;
   }
 
+  /** Runs a program of the test's host, which the machine need not have, in the machine's network. */
+  probe(command: string): Promise<string> {
+    return this.#network.run(`nsenter --net=/run/netns/${this.#id} ${command}`);
+  }
+
   async install(): Promise<void> {
     await this.run(installScript());
   }
@@ -364,14 +394,36 @@ export class Machine {
   }
 
   async reconnect(): Promise<void> {
-    await this.#network.run(`ip link set ${this.#id} master bridge`);
+    await this.#network.run(`ip link set ${this.#id} master ${this.#link.bridge}`);
   }
 
-  /** Shuts down in order, and boots again. */
-  async reboot(): Promise<void> {
+  /** Stops all units in order, and switches the machine off. */
+  async shutDown(): Promise<void> {
     await this.attempt('systemctl poweroff');
     await this.#running?.ended;
     await this.kill();
+  }
+
+  async reboot(): Promise<void> {
+    await this.shutDown();
+    await this.boot();
+  }
+
+  /** Copies the root folder of a machine that is off, like a snapshot of a virtual machine's disk. */
+  async takeSnapshot(): Promise<void> {
+    assert.equal(this.#running, undefined, `${this.name} is running.`);
+    await this.#network.run(`cd '${this.#folder}'; cp -aT changes snapshot`);
+  }
+
+  /** Kills the machine, and boots it from its snapshot, which this uses up. */
+  async revert(): Promise<void> {
+    await this.kill();
+    await this.#network.run(`
+      cd '${this.#folder}'
+      umount root
+      rm -r changes
+      mv snapshot changes
+      ${this.#mountRoot}`);
     await this.boot();
   }
 

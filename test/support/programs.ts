@@ -123,6 +123,7 @@ const sources = {
     requirements: 'test/custody-aws/requirements.txt',
   },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
+  nft: { command: 'apt-get install nftables' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   nsenter: { command: 'apt-get install util-linux' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
@@ -145,6 +146,7 @@ const sources = {
   podman: { command: 'apt-get install podman buildah runc' },
   postgres: { command: 'apt-get install postgresql', file: join(postgresFolder(), 'postgres') },
   perl: { command: 'apt-get install perl-base' },
+  ping: { command: 'apt-get install iputils-ping' },
   prlimit: { command: 'apt-get install util-linux' },
   prometheus: { command: 'apt-get install prometheus' },
   promtool: { command: 'apt-get install prometheus' },
@@ -188,6 +190,7 @@ const sources = {
   unshare: { command: 'apt-get install util-linux' },
   vault: { command: 'install micromamba, then npm run test:platforms', conda: 'vault=2.0.1' },
   weed: { command: 'install micromamba, then npm run test:system', conda: 'seaweedfs=4.18' },
+  wirefilter: { command: 'apt-get install vde-switch vde-wirefilter' },
   witnessctl: {
     command: 'install Go, then npm run test:system',
     go: 'filippo.io/torchwood/cmd/witnessctl@v0.6.1',

@@ -24,12 +24,13 @@ export const PREVIEWS: Readonly<Record<string, readonly string[]>> = {
   'docs/deployment/migrating-from-aws.md': ['migrate'],
   'docs/deployment/high-availability.md': ['--store', '--nodes', '--another-node'],
   'docs/deployment/hosts.md': [
-    'machine',
+    'machine add',
+    'machine code',
+    'machine revoke-access',
     'init --machine',
     'seal move',
     'key-store create --hsms-on',
     '--machines',
-    '--hsm-allow-list',
   ],
 };
 

@@ -56,7 +56,7 @@ export const machineRows = {
   as: setting({
     ...local,
     takes: '<kind>',
-    description: `what this machine runs: server, ${kindNames.join(', ')}; the hosts are a preview`,
+    description: `what this machine runs: server, ${kindNames.join(', ')}; key-host, hsm-host and volume-host are previews`,
     default: 'server',
     parse: roles,
     ifOutdated: 'fails',

@@ -52,7 +52,7 @@ function defineCommand(program: Command) {
     .addOption(
       new Option(
         '--as <kind>',
-        'set up a machine of this kind instead of a server; the hosts are a preview; see docs/deployment/hosts.md and docs/operations/off-site-backups.md',
+        'set up a machine of this kind instead of a server; key-host, hsm-host and volume-host are previews; see docs/deployment/hosts.md and docs/operations/off-site-backups.md',
       ).choices([...kindNames, OFF_SITE_BACKUP]),
     )
     .option(
