@@ -10,7 +10,7 @@ import { readTextLines } from '@lockholm/base/files/text-file';
 import { isObject } from '@lockholm/base/text/json';
 import { Problems } from '../copier/problems.ts';
 import { type AdoptJob, adoptBlob } from './adopt.ts';
-import { asContext, type FoundBlob, readJson } from './blob.ts';
+import { asContext, type Findings, type FoundBlob, readJson } from './blob.ts';
 import { countSdkKeys, parseSdkMessage } from './encryption-sdk.ts';
 import { countExampleHeaders, parseExampleFile } from './example-files.ts';
 import * as problems from './problems.ts';
@@ -106,13 +106,17 @@ export class Adopter {
     const findings = PARSERS.map((parse) => parse(file.start));
     const blobs = findings.flatMap((each) => each.blobs);
     const isPartial = file.mayHaveMore || findings.some((each) => each.isPartial);
+    if (blobs.length === 0) {
+      const converted = parseAsAscii(file.start);
+      if (converted.some((each) => each.blobs.length > 0 || (each.isPartial && !isPartial))) {
+        this.#report(path, problems.notUnderstood);
+        return true;
+      }
+    }
     if (isPartial) this.#report(path, problems.partlyUnderstood);
     if (blobs.length > MAX_BLOBS) this.#report(path, problems.tooMany);
     else await this.#adoptAll(path, blobs);
-    if (blobs.length > 0 || isPartial) return true;
-    const isConverted = hasConvertedCiphertext(file.start);
-    if (isConverted) this.#report(path, problems.notUnderstood);
-    return isConverted;
+    return blobs.length > 0 || isPartial;
   }
 
   async #adoptAll(subject: string, blobs: readonly FoundBlob[]): Promise<void> {
@@ -130,18 +134,15 @@ export class Adopter {
 }
 
 /**
- * Whether the content is a text format with ciphertexts that an editor or a shell has converted, for example
- * to UTF-16. Such a file must not count as having none. The formats are ASCII, so they reappear without the
+ * Finds the ciphertexts in a text format that an editor or a shell has converted, for example to UTF-16.
+ * Such a file must not count as having none. The formats are ASCII, so they reappear without the
  * byte order mark, the zero bytes and the carriage returns.
  */
-function hasConvertedCiphertext(content: Buffer): boolean {
+function parseAsAscii(content: Buffer): readonly Findings[] {
   const ascii = Buffer.allocUnsafe(content.length);
   let length = 0;
   for (const byte of content) if (byte > 0 && byte < 0x80 && byte !== CARRIAGE_RETURN) ascii[length++] = byte;
-  if (length === content.length) return false;
-  return PARSERS.map((parse) => parse(ascii.subarray(0, length))).some(
-    ({ blobs, isPartial }) => blobs.length > 0 || isPartial,
-  );
+  return length === content.length ? [] : PARSERS.map((parse) => parse(ascii.subarray(0, length)));
 }
 
 const hasValidSize = ({ ciphertext: { length }, keyName = '' }: FoundBlob): boolean =>

@@ -45,7 +45,7 @@ export function parseSdkMessage(content: Buffer): Findings {
 
 /** Counts the wrapped keys that depend on KMS anywhere in the content, whether binary or in base64. */
 export function countSdkKeys(content: Buffer): number {
-  const unwrapped = content.toString('latin1').replaceAll(/[\r\n]/g, '');
+  const unwrapped = content.toString('latin1').replaceAll(/[\t\n\r ]/g, '');
   const counts = [
     ...KMS_PROVIDERS.map((field) => countOf(content, field)),
     ...KMS_PROVIDERS_IN_BASE64.map((field) => countOf(unwrapped, field)),

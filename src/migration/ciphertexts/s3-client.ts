@@ -8,8 +8,9 @@ import { asContext, type Findings, type FoundBlob, NOTHING, readJson, startsWith
 export const CONTENT_ALGORITHM = 'aws:x-amz-cek-alg';
 const MAX_INSTRUCTION_BYTES = 64 * 1024;
 
-/** Matches the JSON member which says that KMS has wrapped the key. */
-const WRAPPED_BY_KMS = /"x-amz-(?:wrap-alg" ?: ?"kms|w" ?: ?"12")/g;
+/** Matches the JSON member which says that KMS has wrapped the key, even inside a JSON string. */
+const WRAPPED_BY_KMS =
+  /"x-amz-(?:wrap-alg[\\"\s]{1,40}:[\\\s]{0,40}"kms|w[\\"\s]{1,40}:[\\\s]{0,40}"12[\\"])/g;
 
 export function parseInstructionFile(content: Buffer): Findings {
   if (!content.includes('"x-amz-')) return NOTHING;

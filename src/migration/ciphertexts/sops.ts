@@ -55,8 +55,9 @@ function yamlBlocks(lines: readonly string[]): readonly unknown[] {
     if (line.trimEnd() === 'sops:') {
       block = [];
       blocks.push(block);
-    } else if (line.startsWith(' ') || line.trim() === '') block?.push(line);
-    else block = undefined;
+    } else if (/^(?:\s|$)/.test(line)) block?.push(line);
+    // A comment does not end the member, even at the start of a line.
+    else if (!line.startsWith('#')) block = undefined;
   }
   // Parse each distinct block once. All documents in a file normally have the same block.
   const parsed = new Map<string, unknown>();

@@ -155,6 +155,7 @@ test('every file that is only partly understood is named, and its other cipherte
     'large-message': padded(await message('aws-kms'), 17 * MIB),
     'one.yaml': await document(),
     'two.yaml': `${await document()}---\n${await document()}`,
+    'annotated.yaml': (await document()).replace('    kms:', '    age: []\n# The key at AWS\n    kms:'),
     'one.env': await dotenv(),
     message: await message('aws-kms', 'raw'),
     'message.b64': (await message('aws-kms')).toString('base64').replaceAll(/.{20}/g, '$&\n'),
@@ -180,6 +181,13 @@ test('every file that is only partly understood is named, and its other cipherte
     hierarchy: await message('aws-kms', 'aws-kms-hierarchy'),
     'cut-message': (await message('aws-kms')).subarray(0, 80),
     shells: `LKSHELL1\n${await encrypt()}\nSalted__LKSHELL1\n${await encrypt()}\nSalted__`,
+    'indented.yaml': `message: |\n${(await inBase64()).replaceAll(/.{1,8}/g, '  $&\n')}`,
+    'late-shell': `\nLKSHELL1\n${await encrypt()}\nSalted__`,
+    'shell-spaces': `LKSHELL1  \n${await encrypt()}  \nSalted__`,
+    'shell-cr': `LKSHELL1\r${await encrypt()}\rSalted__`,
+    'archive.tar': Buffer.concat([padded('a.bin', 512), Buffer.from('LKFILE1\n'), field('blob')]),
+    'spaced.instruction': `\n{"x-amz-wrap-alg":  "kms", "x-amz-key-v2":  "${await encrypt()}"}`,
+    'quoted.instruction': JSON.stringify(JSON.stringify({ 'x-amz-w': '12', 'x-amz-3': await encrypt() })),
     'no-key.instruction': JSON.stringify({ 'x-amz-wrap-alg': 'kms+context' }),
   };
   mkdirSync(join(folder, 'mixed'));
@@ -188,7 +196,8 @@ test('every file that is only partly understood is named, and its other cipherte
   const output = await run(3, ['mixed', ...mapping]);
   const named = output.match(/(?<=^ {2}mixed\/).*/gm) ?? [];
   assert.deepEqual(named.sort(), Object.keys(partial).sort(), output);
-  assert.match(output, /^19 ciphertexts decrypt here/m);
+  assert.doesNotMatch(output, /have no KMS ciphertext/);
+  assert.match(output, /^20 ciphertexts decrypt here/m);
 });
 
 test('a file with ciphertexts that an editor has converted is named, with exit code 3', async () => {
@@ -201,11 +210,13 @@ test('a file with ciphertexts that an editor has converted is named, with exit c
     'sops-utf-16be': utf16(sops).swap16(),
     'sops-no-mark': utf16(sops).subarray(2),
     'instruction-utf-16': utf16(instruction),
+    'sops-json-mark': `\ufeff${JSON.stringify({ sops: { kms: [{ enc: await encrypt() }], mac: 'ENC[AES256_GCM,data:]' } })}`,
     'shell-crlf': shell.replaceAll('\n', '\r\n'),
     'shell-mark': `\ufeff${shell}`,
   };
   mkdirSync(join(folder, 'converted'));
-  for (const [name, content] of Object.entries({ ...converted, clean: sops, notes: utf16('Köln') }))
+  const others = { clean: sops, notes: utf16('Köln'), script: 'magic=LKSHELL1\nset -eu\n' };
+  for (const [name, content] of Object.entries({ ...converted, ...others }))
     write(`converted/${name}`, content);
 
   assert.deepEqual(await report(3, ['converted', ...mapping]), {
@@ -214,7 +225,7 @@ test('a file with ciphertexts that an editor has converted is named, with exit c
     'not-understood': Object.keys(converted)
       .map((name) => `converted/${name}`)
       .sort(),
-    skipped: ['converted/notes'],
+    skipped: ['converted/notes', 'converted/script'],
   });
 });
 
