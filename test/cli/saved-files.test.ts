@@ -8,6 +8,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import type { Command } from 'commander';
 import { readProfiles, settingsOf } from '../../src/aws-profiles/files.ts';
 import { readCaBundle as readProfileCa } from '../../src/aws-profiles/resolve.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
@@ -20,6 +21,7 @@ import { parseMaterial } from '../../src/cli/client/key-material.ts';
 import { readCaBundle } from '../../src/cli/client/new-access-key.ts';
 import { replaceKey } from '../../src/cli/client/profile-file.ts';
 import { readRules } from '../../src/cli/commands/custodians/index.ts';
+import { addAccessOptions } from '../../src/cli/commands/key/access.ts';
 import { registerDecide } from '../../src/cli/commands/policy/decide.ts';
 import { readRecoveryKey } from '../../src/cli/hsm-client/recovery-key.ts';
 import { DeclarationsFile } from '../../src/cli/installation/declarations-file.ts';
@@ -249,6 +251,18 @@ test('a password or PIN that another program checks keeps every character but th
   assert.equal(password, '\ufeffKöln ');
 });
 
+test('a secret in a file is not given an invisible start or end without a notice', async (t) => {
+  const notice = t.mock.method(console, 'error', () => undefined).mock;
+  await secretIn(save('password', '\ufeffa secret\r\n\n'));
+  assert.equal(notice.callCount(), 0);
+  await secretIn(save('password', 'a secret \n'));
+  await secretIn(save('pin', '\ufeff1234\n'), HSM_DEVICE_PIN);
+  assert.deepEqual(
+    notice.calls.map(({ arguments: [text] }) => /(\w+) begins or ends with/.exec(text)?.[1]),
+    ['password', 'pin'],
+  );
+});
+
 test('no command writes replacement characters into a file', async () => {
   const config = save('lockholm.yaml', inWindows1252(`log-level: debug\n# Köln\n`));
   await assert.rejects(DeclarationsFile.open(config), /lockholm.yaml:2: the text is not UTF-8/);
@@ -286,6 +300,34 @@ test('a path that begins with ~ is refused, with the path that it meant', () => 
   assert.throws(() => settingsWith({}, { LOCKHOLM_BACKUP: '~/lockholm-data' }), meant);
   assert.throws(() => parsePath('~ana/key'), /only a shell expands ~/);
   assert.equal(settingsWith({ data: './~/a' }).data, join(folder, '~/a'));
+});
+
+test('a command refuses ~ in every option and argument that names a path', async () => {
+  const register = (program: Command) =>
+    program
+      .command('save')
+      .argument('[files...]')
+      .option('--to <folder>')
+      .option('--note <text>')
+      .action(() => undefined);
+  for (const args of [
+    ['save', '--to=~/a'],
+    ['save', 'b', '~/a'],
+  ]) {
+    const { code, stderr } = await inThisProcess(register, args, { cwd: folder });
+    assert.equal(code, 2);
+    assert.match(stderr, new RegExp(`this one meant ${folder}/~/a`));
+  }
+  const accepted = ['save', './~/a', '--to', '', '--note', '~/a'];
+  assert.equal((await inThisProcess(register, accepted, {})).code, 0);
+});
+
+test('--user takes every path that IAM allows', async () => {
+  const register = (program: Command) => addAccessOptions(program.command('create')).action(() => undefined);
+  const run = async (who: string) => (await inThisProcess(register, ['create', '--user', who], {})).code;
+  for (const who of ['ana', 'user/team:x/ana', 'role/r&d(1)/ci', 'arn:aws:iam::111122223333:user/a!#/ana'])
+    assert.equal(await run(who), 0, who);
+  for (const who of ['', '*', 'role/*', 'user/a b/ana']) assert.equal(await run(who), 2, who);
 });
 
 test('a recovery folder restores although the server would now refuse its configuration file', () => {

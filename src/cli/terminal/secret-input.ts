@@ -56,6 +56,11 @@ export async function readSecretWithSource(secret: Secret): Promise<{ value: str
   }
   const found = file === undefined ? undefined : await fromFile(file, secret);
   if (found === '') throw new Failure(`The ${name} from ${option} ${file} is empty.`, EXIT_USAGE);
+  // Such characters are kept, because the secret may have been set with them.
+  if (found !== undefined && found !== found.trim())
+    printNotice(
+      `The ${name} from ${option} ${file} begins or ends with a space or a byte order mark, which counts as a part of it.`,
+    );
   if (found !== undefined) return { value: found };
   const value = process.env[variable];
   return value ? { value, variable } : { value: await promptForSecret(secret) };

@@ -31,7 +31,7 @@ const decode = (text = ''): Buffer => Buffer.from(text, 'base64');
 function logIn(token: Pkcs11Token): TokenSession {
   const { ino, mtimeNs } = statSync(pinFile, { bigint: true });
   const version = `${ino} ${mtimeNs}\n`;
-  const advice = `it is not tried again until ${pinFile} changes`;
+  const advice = `it is not tried again until ${pinFile} changes (spaces, blank lines and a byte order mark in it count)`;
   if (existsSync(marker) && readFileSync(marker, 'utf8') === version)
     throw new Error(`the token refused the PIN, and ${advice}`);
   try {

@@ -40,7 +40,9 @@ export const addAccessOptions = optionGroup((command) =>
 export type AccessOptions = OptionsOf<typeof addAccessOptions>;
 
 function addPrincipal(who: string, before: readonly string[] = []): readonly string[] {
-  if (/^[\w+=,.@:/-]+$/.test(who)) return [...before, who];
+  // A path may have any printable ASCII character.
+  if (/^[!-~]+$/.test(who) && /^[\w+=,.@:-]+$/.test(who.slice(who.lastIndexOf('/') + 1)))
+    return [...before, who];
   throw new InvalidArgumentError('It takes a user’s name, role/NAME or an ARN.');
 }
 

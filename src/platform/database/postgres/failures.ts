@@ -44,7 +44,7 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   // The server is a standby. After a failover, a new connection reaches the primary.
   ['25006', transient],
   ['26000', unprepared],
-  ['28', { ...refused, advice: 'Check the user and the password' }],
+  ['28', { ...refused, advice: 'Check the user and the password. Spaces and blank lines in its file count' }],
   ['3D000', { ...refused, advice: 'Create it with CREATE DATABASE' }],
   ['40', transient],
   ['42501', { ...refused, advice: 'Make the user the owner of the database' }],
