@@ -360,8 +360,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The seal file is missing or cannot be loaded, so no data could be read after the next start.
-          description: Do not restart the server. Mount the disk of the seal, or put back the copy from the recovery folder.
+          summary: The seal file is missing, cannot be loaded or has the wrong root key, so no data could be read after the next
+            start.
+          description: Do not restart the server or its key host. Mount the disk of the seal, or put back the current copy from
+            the recovery folder.
       - alert: LockholmSealSlotFailing
         expr: lockholm_problem{kind="SealSlotFailing"} == 1
         for: 65m

@@ -35,9 +35,10 @@ export const sealProblems = {
     SealFileUnusable: {
       level: 'critical',
       minutes: 5,
-      summary: 'The seal file is missing or cannot be loaded, so no data could be read after the next start.',
+      summary:
+        'The seal file is missing, cannot be loaded or has the wrong root key, so no data could be read after the next start.',
       advice:
-        'Do not restart the server. Mount the disk of the seal, or put back the copy from the recovery folder.',
+        'Do not restart the server or its key host. Mount the disk of the seal, or put back the current copy from the recovery folder.',
       detect: (_, state) => state?.FileProblem,
     },
     SealSlotFailing: {

@@ -213,7 +213,7 @@ export class ServerSeal {
       .flatMap((path) => describeFile(path, generation));
     return {
       Path: this.#path,
-      ...(this.#place === 'server' && checkFile(this.#path)),
+      ...this.#checkFile(),
       Sealed: !this.isOpen,
       Generation: generation,
       Rotating: this.#isRotating,
@@ -226,6 +226,28 @@ export class ServerSeal {
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
       ...(keyHostSince !== undefined && { KeyHostSince: keyHostSince }),
     };
+  }
+
+  /** Reports why the next start could not open the data with the seal's file. */
+  #checkFile(): Pick<SealState, 'FileProblem'> {
+    try {
+      const { seal, sha256 } = loadSeal(this.#path);
+      if (sha256 === this.#loaded.sha256 || this.#mayOpenData(seal)) return {};
+      return { FileProblem: `${this.#path} was replaced by a seal with another root key.` };
+    } catch (error) {
+      return { FileProblem: messageOf(error) };
+    }
+  }
+
+  /** Whether a seal that has replaced the loaded one is not known to have the wrong root key. */
+  #mayOpenData(seal: SealDocument): boolean {
+    const { generation } = this.#loaded.seal;
+    // The operator installs a rotated seal on all nodes before stopping them.
+    if (this.#nextPath !== undefined && seal.generation > generation) return true;
+    if (this.#held !== undefined) return hasRootKey(seal, this.#held.root);
+    if (this.#backupKey !== undefined && seal.slots.some(({ kind }) => kind === 'file'))
+      return backupKeyOf(openByFile(seal)) === this.#backupKey.key;
+    return seal.generation === generation;
   }
 
   /**
@@ -373,16 +395,6 @@ export class ServerSeal {
         `${this.#path} was replaced after the start. Put it back, or restart the server.`,
       );
     if (this.#nextPath === undefined) requireReplaceable(this.#path);
-  }
-}
-
-/** Reports why the next start could not load the seal. */
-function checkFile(path: string): Pick<SealState, 'FileProblem'> {
-  try {
-    loadSeal(path);
-    return {};
-  } catch (error) {
-    return { FileProblem: messageOf(error) };
   }
 }
 

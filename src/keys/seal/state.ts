@@ -41,7 +41,7 @@ const slot = structure(
 export const sealShape = structure(
   {
     Path: text,
-    /** Why a server could not load its seal file again. Absent on a key host. */
+    /** Why the next start could not open the data with the seal's file. */
     FileProblem: text,
     Sealed: flag,
     /** Starts at 1, and rises with each rotation of the root key. */

@@ -255,6 +255,7 @@ function onKeyHost(state: SealState, host: string, KeyHost: KeyHostState): SealS
   });
   return {
     ...remote(state),
+    ...(state.FileProblem !== undefined && { FileProblem: `on the key host ${host}: ${state.FileProblem}` }),
     Retired: state.Retired.map(remote),
     ...(state.Copies && { Copies: state.Copies.map(remote) }),
     ...(state.Next && { Next: remote(state.Next) }),

@@ -1,12 +1,12 @@
 /** The acceptance suite of `KeyBackend`: the same tests in process, and through a key host. */
 
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { newDomainState, sealDomainState } from '../../../src/keys/engine/domain-state.ts';
 import { EngineClient } from '../../../src/keys/engine/protocol/client.ts';
 import { backupKeyOf } from '../../../src/keys/seal/file/backup-key.ts';
-import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
+import { createSealFile, loadSeal, openByFile, replaceSealFile } from '../../../src/keys/seal/file/file.ts';
 import { hostSecretOf } from '../../../src/keys/seal/file/host-secret.ts';
 import { newSealKeys } from '../../../src/keys/seal/file/root-keys.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
@@ -122,6 +122,28 @@ for (const [name, open] of Object.entries(subjects))
       const asked = { change: 'add', slot: twoOfThree } as const;
       assert.equal((await change(subject, asked)).Slots.length, 2);
       await assert.rejects(keys.call({ call: 'prepare', ...asked }), /No command has permitted/);
+    });
+
+    test('a seal file that is lost, or replaced by one with another root key, is reported', async () => {
+      await using subject = await open();
+      const { keys, path } = subject;
+      const reports = (expected: RegExp) =>
+        waitFor(String(expected), async () =>
+          expected.test((await keys.call({ call: 'describe' })).FileProblem ?? ''),
+        );
+      const withOneSlot = readFileSync(path);
+      await change(subject, { change: 'add', slot: twoOfThree });
+      const present = readFileSync(path, 'utf8');
+      rmSync(path);
+      await reports(/There is no seal/);
+      createSealFile(path);
+      await reports(/another root key/);
+      replaceSealFile(path, withOneSlot);
+      await reports(/^$/);
+      replaceSealFile(path, present);
+      await change(subject, { change: 'rotate' });
+      replaceSealFile(path, present);
+      await reports(/another root key/);
     });
 
     test('keys and host secrets outlast a rotation, and each pair of engines has its own state', async () => {
