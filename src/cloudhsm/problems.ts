@@ -9,7 +9,7 @@ import { idsWhere, listed } from '@lockholm/platform/service/problems';
 import { clusterRowId } from './model/cluster.ts';
 import type { HsmInventory } from './operator/hsm-inventory.ts';
 import { hsmInventory } from './operator/hsm-inventory.ts';
-import { findOutages, hasCreatedHsm, type Outage } from './operator/outages.ts';
+import { expectsHsms, findOutages, type Outage } from './operator/outages.ts';
 import type { startCloudHsm } from './start.ts';
 
 const CERTIFICATE_NOTICE_MS = 90 * DAY_MS;
@@ -62,12 +62,12 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
         'If the keys are not needed for now, their owner disconnects the key store.',
-      detect: ({ reconciler }, state) =>
+      detect: ({ reconciler, host }, state) =>
         state?.outages.flatMap(({ cluster, isLocked, account, detail }) => {
           if (isLocked || (cluster && reconciler.degraded.includes(clusterRowId(cluster, cluster.id))))
             return [];
           // Another tenant's machine must not page the operator, and `HsmUnavailable` warns of its HSMs.
-          return cluster && hasCreatedHsm(cluster) ? { account, detail } : { detail };
+          return cluster && expectsHsms(cluster, host) ? { account, detail } : { detail };
         }),
     },
     HsmKeysMissing: {

@@ -31,7 +31,7 @@ import { eraseLostHsm } from './jobs.ts';
 import { progressOf, recordReverted } from './progress.ts';
 import { carryOutPlan, findPlan, replacePlan } from './restore-plan.ts';
 import { limitOf, removedMembers, runRequest } from './run-request.ts';
-import { tamperingOf } from './tampering.ts';
+import { isZeroizedByOwner, tamperingOf } from './tampering.ts';
 
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
@@ -219,7 +219,9 @@ export class Reconciler {
     }
     const isOnOwnMachine = (hsm: HsmRecord) => isTenantMachine(locationOf(cluster, hsm).machine);
     const needsTenant =
-      cluster.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) || cluster.hsms.every(isOnOwnMachine);
+      cluster.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) ||
+      cluster.hsms.every(isOnOwnMachine) ||
+      isZeroizedByOwner(cluster, host);
     if (cluster.state === 'ACTIVE' && !hasUsableHsm(cluster, host) && !needsTenant) this.#degraded.add(id);
     else this.#degraded.delete(id);
     this.#noteTampering(stored);

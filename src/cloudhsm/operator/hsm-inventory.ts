@@ -8,6 +8,7 @@ import { expiryOfCluster } from '../lifecycle/certificates.ts';
 import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
 import { hsmProblem } from '../lifecycle/hsm-problem.ts';
 import { compareHsms, findKeySource } from '../lifecycle/missing-keys.ts';
+import { isZeroizedByOwner } from '../lifecycle/tampering.ts';
 import { describeUncopiedSecrets } from '../lifecycle/uncopied-secrets.ts';
 import { type ClusterRecord, isReverted, membersOf } from '../model/cluster.ts';
 
@@ -79,7 +80,8 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
         isFaulty:
           hsm.state === 'ACTIVE' &&
           hsmProblem(cluster, hsm, host) !== undefined &&
-          !awaitsUnlockCode(cluster, hsm, host),
+          !awaitsUnlockCode(cluster, hsm, host) &&
+          !isZeroizedByOwner(cluster, host),
       })),
     ),
     devices: all

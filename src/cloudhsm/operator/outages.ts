@@ -7,6 +7,7 @@ import { clusterFault, type Fault, isDisconnected, noClusterFault } from '@lockh
 import type { KeyStoreRecord } from '@lockholm/kms';
 import type { CloudHsm } from '../dependencies.ts';
 import { awaitsUnlockCode, describeCluster } from '../lifecycle/describe.ts';
+import { isZeroizedByOwner } from '../lifecycle/tampering.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
 
 export interface Outage {
@@ -21,7 +22,7 @@ export interface Outage {
 
 /**
  * Returns the outages of all accounts. It omits what an owner has chosen: a disconnected key store, and a
- * cluster that has neither a key store nor HSMs.
+ * cluster without a key store whose HSMs are deleted or zeroized.
  */
 export async function findOutages({ clusters, keyStores, host }: CloudHsm): Promise<readonly Outage[]> {
   const stores = await Array.fromAsync(keyStores.everywhere(), ({ value }) => value);
@@ -44,14 +45,16 @@ export async function findOutages({ clusters, keyStores, host }: CloudHsm): Prom
       .filter(({ state }) => !isDisconnected(state))
       .flatMap((store) => check(`key store ${store.id} (${store.name})`, store, active.get(store.clusterId))),
     ...[...active.values()]
-      .filter((cluster) => !withStore.has(cluster.id) && hasCreatedHsm(cluster))
+      .filter((cluster) => !withStore.has(cluster.id) && expectsHsms(cluster, host))
       .flatMap((cluster) => check(cluster.id, cluster, cluster)),
   ];
 }
 
-/** Whether the cluster has an HSM that is neither being created nor being deleted. */
-export const hasCreatedHsm = ({ hsms }: ClusterRecord): boolean =>
-  hsms.some(({ state }) => state === 'ACTIVE');
+/**
+ * Whether an HSM should be serving: it is not being created, and its owner has not deleted or zeroized it.
+ */
+export const expectsHsms = (cluster: ClusterRecord, host: CloudHsm['host']): boolean =>
+  cluster.hsms.some(({ state }) => state === 'ACTIVE') && !isZeroizedByOwner(cluster, host);
 
 const describeFault = ({ reason, command }: Fault): string =>
   command === undefined ? reason : `${reason}. Its owner runs: ${command}`;

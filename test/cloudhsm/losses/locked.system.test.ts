@@ -75,15 +75,31 @@ test('a disabled key and a disconnected store are no problem, even if the HSMs a
   await reports({});
 });
 
-test('a store that cannot connect to locked HSMs has only that problem', async () => {
+async function failToConnect(): Promise<void> {
   const { CustomKeyStoreId = '' } = await site.store();
   await site.api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword: 'any-password' });
   await site.api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId });
   await waitFor('the failure', async () => (await site.store()).ConnectionState === 'FAILED');
+}
+
+test('a store that cannot connect to locked HSMs has only that problem', async () => {
+  await failToConnect();
   await reports({ problems: 'HsmsLocked' });
 });
 
+test('a zeroized cluster fails the check until its owner disconnects the store', async () => {
+  await site.succeed('lockholm key-store unlock vault');
+  await site.succeed(`lockholm hsm cluster zeroize ${site.asAdmin} --yes --data server`);
+  await reports({ problems: 'KeyStoreUnavailable' });
+  await site.succeed('lockholm key-store disconnect vault');
+  await reports({});
+  await restart();
+  await reports({});
+  assert.doesNotMatch((await site.operate('status')).stdout, /in no backup: .*cluster-/);
+});
+
 test('a store whose cluster is deleted fails the check until its owner disconnects it', async () => {
+  await failToConnect();
   await losses['the HSMs are deleted'](site);
   await waitFor('the deletion of the HSMs', async () => (await site.hsms()).length === 0);
   await site.api.call(cloudhsm, 'DeleteCluster', { ClusterId: site.clusterId });
