@@ -177,6 +177,24 @@ test('a seal that is lost while the server runs fails the check', async () => {
   await reportsNothing();
 });
 
+test('after a rotation, the check fails until the recovery folder has the new seal', async () => {
+  await site.reset();
+  await starts();
+  const [safe, seal] = [join(site.cwd, 'safe'), join(data, '../seal/seal')];
+  renameSync(safe, `${safe}-away`);
+  assert.equal((await site.run('seal rotate --yes')).code, 0);
+  const { stdout } = await site.run('status --check');
+  assert.match(stdout, /RecoveryFolderOutdated.*The seal was rotated/);
+  await reports('RecoveryFolderOutdated');
+  renameSync(`${safe}-away`, safe);
+  const [, command = ''] = /Run: (.*)/.exec(stdout) ?? assert.fail(stdout);
+  assert.equal((await runPrinted(command, terminal)).code, 0, command);
+  assert.deepEqual(readFileSync(join(safe, 'seal')), readFileSync(seal));
+  renameSync(safe, `${safe}-away`);
+  await reportsNothing();
+  renameSync(`${safe}-away`, safe);
+});
+
 test('a file that the next start needs fails the check as soon as it is gone', async () => {
   await site.reset();
   await starts();

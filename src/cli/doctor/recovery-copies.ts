@@ -2,12 +2,14 @@
  * Compares the recovery folder with the files that `lockholm init --restore` needs, for `lockholm doctor` and
  * `lockholm status`. The server cannot do that itself: its sandbox hides the folder, which has the seal.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
 import { shareDisk } from '@lockholm/base/files/disks';
+import { retiredPath } from '@lockholm/keys/seal/state';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { readLastDrill } from '@lockholm/server/drill-record';
 import type { Settings } from '@lockholm/settings/settings';
 import { findHarm, readAsRestored } from '../installation/outdated-copy.ts';
 import { findRenewedCertificates, type RenewedCertificate } from '../setup/certificates.ts';
@@ -50,6 +52,43 @@ export function findOutdatedCopies(
       }
     })
     .filter((finding): finding is Finding => finding !== false && finding.Level === 'problem');
+}
+
+/**
+ * Returns a finding if the seal was rotated, and the recovery folder is not known to have the new one. Later
+ * backups are useless with the old copy. The operator renews that copy and moves the earlier seal to the
+ * folder in one visit, so an earlier seal that is still beside the new one is the sign of a missed visit.
+ */
+export async function findMissedRotation(
+  settings: Settings,
+  generation: number,
+): Promise<Finding | undefined> {
+  const { recoveryFolder: folder, seal } = settings;
+  if (folder === null || !copiesSeal(settings)) return undefined;
+  const [copy, earlier] = [join(folder, SEAL_COPY), retiredPath(seal, generation - 1)];
+  if (![seal, earlier].every(existsSync) || (await isCurrentCopy(settings, copy))) return undefined;
+  return fault(
+    `The seal was rotated, and ${copy} is not known to be the new one. Connect its disk.`,
+    [
+      `test -e ${quoteForShell(copy)}`,
+      renewSealCommand(seal, copy),
+      `mv --backup=numbered ${quoteForShell(earlier)} ${quoteForShell(folder)}`,
+    ].join(' && '),
+  );
+}
+
+async function isCurrentCopy(settings: Settings, copy: string): Promise<boolean> {
+  try {
+    return !compareSealCopy(settings.seal, copy);
+  } catch {
+    return isProvedByDrill(settings, copy).catch(() => false);
+  }
+}
+
+/** Whether the last restore drill has passed with this copy, and the seal has not changed since. */
+export async function isProvedByDrill({ data, seal }: Settings, copy: string): Promise<boolean> {
+  const last = await readLastDrill(data);
+  return last?.passed === true && last.seal === copy && last.time > statSync(seal).mtimeMs;
 }
 
 export const renewSealCommand = (path: string, copy: string): string =>

@@ -55,7 +55,7 @@ export function registerStatus(program: Command, settingsFor: (flags: Flags) => 
     });
     try {
       const flags = givenFlags(self);
-      const local = findRecoveryProblems(status, settingsFor(flags), findSettingsFile(flags.config));
+      const local = await findRecoveryProblems(status, settingsFor(flags), findSettingsFile(flags.config));
       showStatus({ ...status, Problems: [...status.Problems, ...local] }, options);
     } catch (error) {
       // A TypeError means that the server runs another version, whose status can lack any field.

@@ -3,22 +3,24 @@
 import { resolve } from 'node:path';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import type { Settings } from '@lockholm/settings/settings';
-import { findOutdatedCopies } from '../../doctor/recovery-copies.ts';
+import { findMissedRotation, findOutdatedCopies } from '../../doctor/recovery-copies.ts';
 
 type Problem = Status['Problems'][number];
 
 /** Returns the problems of the recovery folder, which the server cannot see. */
-export function findRecoveryProblems(
+export async function findRecoveryProblems(
   { Seal, SealState, HsmClusters }: Status,
   settings: Settings,
   settingsFile: string | undefined,
-): readonly Problem[] {
+): Promise<readonly Problem[]> {
   // With `--data`, the settings may be those of another server.
   const isOfServer =
     settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
   if (!isOfServer) return [];
   const file = settingsFile && resolve(settingsFile);
-  return findOutdatedCopies(settings, file, HsmClusters).map(({ Detail, Command }) => ({
+  const missed = await findMissedRotation(settings, SealState.Generation);
+  const findings = [...(missed ? [missed] : []), ...findOutdatedCopies(settings, file, HsmClusters)];
+  return findings.map(({ Detail, Command }) => ({
     Kind: 'RecoveryFolderOutdated',
     Alert: 'RecoveryFolderOutdated',
     Level: 'warning',

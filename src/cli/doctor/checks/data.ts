@@ -28,6 +28,7 @@ import {
   compareSealCopy,
   copyCommand,
   findMissingSecrets,
+  isProvedByDrill,
   renewSealCommand,
   whyNotCompared,
 } from '../recovery-copies.ts';
@@ -162,8 +163,7 @@ const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
  * drill with that copy proves that the copy is current.
  */
 async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string) {
-  const last = await readLastDrill(settings.data);
-  if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
+  if (await isProvedByDrill(settings, copy)) return PASSED;
   const prove = command('backup', 'drill', '--seal', copy);
   return seals.some(hasChanged)
     ? fault(
