@@ -33,6 +33,8 @@ for (const [role, answers] of [
     const key = await site.createKey();
     assert.deepEqual(await site.levels(key, ...parties), ['permanently', 'permanently', 'no']);
     assert.match((await site.ask(GERMANY, key)).because, /can order Example GmbH to/);
+    const { caveats } = await site.ask(CONTROL, key);
+    assert.equal(caveats.filter((caveat) => caveat.includes('own premises')).length, 1);
   });
 
 test('a German company that is an HSM user can be ordered by the German government', async () => {

@@ -110,11 +110,13 @@ export function countryCaveats({ level, actor, evaluation }: Outcome): readonly 
 export function premisesAssumptions(facts: readonly Fact[]): readonly string[] {
   const parties = factsOfKind(facts, 'party');
   const servers = factsOfKind(facts, 'proc').flatMap(({ role, host }) => (role === API_PROCESS ? host : []));
+  // A contractor with root counts as the operator's, but a self-hosted machine stands at the owner's.
+  const isSelfHosted = factsOfKind(facts, 'selfhosted').length > 0;
   const machines = factsOfKind(facts, 'provider').flatMap(({ party, host }) => {
     const { kind, owner } = parties.find((each) => each.party === party) ?? {};
     if (kind === 'host-provider' || (owner !== TENANT && owner !== OPERATOR)) return [];
     const name = servers.includes(host) ? 'the server' : host === OWN_MACHINE ? 'the HSMs’ machine' : host;
-    return { name, whose: owner === TENANT ? 'your' : 'the operator’s' };
+    return { name, whose: owner === TENANT || isSelfHosted ? 'your' : 'the operator’s' };
   });
   const risk =
     'A data centre that houses a machine can take its disks, and must be declared as its hosting provider.';
@@ -136,7 +138,12 @@ export function premisesCaveats({ level, actor, evaluation }: Outcome): readonly
     actor.kind === 'host-provider' || ['provider', 'government'].includes(groupOfActor(evaluation, actor));
   const { world } = evaluation;
   return isSafe(level) && isConcerned
-    ? premisesAssumptions([...world.each('party'), ...world.each('proc'), ...world.each('provider')])
+    ? premisesAssumptions([
+        ...world.each('party'),
+        ...world.each('proc'),
+        ...world.each('provider'),
+        ...world.each('selfhosted'),
+      ])
     : [];
 }
 
