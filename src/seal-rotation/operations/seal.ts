@@ -159,7 +159,7 @@ async function requireNoLastCopies({ findLastCopies }: SealParts): Promise<void>
   if (named !== undefined)
     throw validationError(
       `The seal was not rotated. The new seal could not read the backup's bucket, which may have the last copy of ${named}.\n` +
-        'Restore that first, as lockholm status describes, or have its owner delete it.\n' +
+        'First unlock, reconnect or restore that, as lockholm status describes, or have its owner delete it.\n' +
         'To rotate now, add --leave-last-copies, and keep the earlier seal. lockholm status then shows how to carry the copies over, or give them up.',
     );
 }

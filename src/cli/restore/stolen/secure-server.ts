@@ -92,7 +92,8 @@ export async function secureServer(
     const needed = findManualRotation(plan, SealState, target);
     if (needed !== undefined) return needed;
     await runStep('rotate', settings.seal, async () => {
-      await callOperator(data, 'RotateSeal', { Stolen: true });
+      // The stolen seal must be rotated in any case. That loses no last copy, because `saveSeals` keeps it.
+      await callOperator(data, 'RotateSeal', { Stolen: true, LeaveLastCopies: true });
       await waitUntilServing(data);
     });
   }
