@@ -53,6 +53,8 @@ export interface BackupRecord {
   readonly timeline?: Readonly<{ id: string; from: number }>;
   /** Set if the server has written to another repository since. */
   readonly isLeft?: true;
+  /** Set once its HSM images have rows (last-copies/records.ts). Release 0.9.0 wrote none. */
+  readonly hasImageRows?: true;
   /**
    * The name of the S3 store, if the backup is or was in a bucket. The store's provider may keep everything
    * that it was ever sent.

@@ -5,13 +5,9 @@ import { retiredPath } from '@lockholm/keys/seal/state';
 import { backupBucket } from '@lockholm/settings/backup';
 import type { Settings } from '@lockholm/settings/settings';
 import { findOwnConfig } from '../own-config.ts';
-import type { CopyPlace } from './records.ts';
+import { type CopyPlace, type CopyRecord, namesFiles } from './records.ts';
 
-interface NamedCopy {
-  readonly id: string;
-  readonly place: CopyPlace;
-  readonly description: string;
-}
+type NamedCopy = CopyRecord & { readonly standing: string; readonly description: string };
 
 const MAX_NAMED = 20;
 
@@ -26,17 +22,38 @@ export function describeLeftBehind(
   settings: Settings,
   generation: number,
 ): string {
-  const byPlace = Map.groupBy(copies, ({ place }) => `${place.repository} ${place.seal}`);
-  const sentences = byPlace.values().flatMap((group) => {
-    const [first] = group;
-    return first ? [describePlace(first.place, nameCopies(group), settings, generation)] : [];
-  });
+  const sentences: string[] = [];
+  for (const inPlace of Map.groupBy(copies, ({ place }) => `${place.repository} ${place.seal}`).values())
+    for (const [describe, group] of Map.groupBy(inPlace, describerOf))
+      if (group[0]) sentences.push(describe(group[0].place, nameCopies(group), settings, generation));
   const ids = copies.slice(0, MAX_NAMED).map(({ id }) => id);
   const giveUp = commandOf('mark-lost', ...ids, '--data', settings.data);
   return [...sentences, `To give that up instead, run \`${giveUp}\`.`].join(' ');
 }
 
-function describePlace(
+/** Returns the function that words the next step for a copy. */
+function describerOf(copy: NamedCopy): typeof describeCarrying {
+  if (copy.standing === 'replaceable') return describeCopying;
+  return namesFiles(copy) ? describeCarrying : describeUnrecorded;
+}
+
+const describeCopying = ({ path }: CopyPlace, named: string): string =>
+  `The server's data is still being backed up, so try again later. Until then, keep ${path} for ${named}.`;
+
+function describeUnrecorded(
+  { path, seal }: CopyPlace,
+  named: string,
+  _: Settings,
+  generation: number,
+): string {
+  const step =
+    seal === undefined || seal === generation
+      ? `change the setting backup back to ${path}, let the server write a recovery point, and move again`
+      : `restore that backup with generation ${seal} of the seal`;
+  return `Only ${path} may still have ${named}. An earlier release wrote that, so it cannot be carried over. To keep it, unlock the HSMs if they are intact, or else ${step}.`;
+}
+
+function describeCarrying(
   { path, seal }: CopyPlace,
   named: string,
   settings: Settings,

@@ -24,6 +24,7 @@ import {
   type CopyRecord,
   copyRecordTable,
   copyRowId,
+  findUnrecordedClusters,
   findWrittenPlaces,
   listCopyRecords,
 } from './records.ts';
@@ -68,9 +69,14 @@ export class LastCopies {
     const records = await this.#readRecords();
     const [place] = await findWrittenPlaces(rows);
     const captured = new Set((await captures.list()).map(({ disk }) => disk));
-    const unrecorded = [...captured.difference(new Set(records.map(({ id }) => id)))];
-    const disks = place ? unrecorded.map((id) => ({ kind: 'disk', id, place, isLeft: false }) as const) : [];
-    return this.#assess([...records, ...disks], captured.size === 0 || (await this.#checkVolumes()));
+    const recorded = new Set(records.map(({ id }) => id));
+    const all = [...records];
+    if (place !== undefined) {
+      for (const id of captured.difference(recorded)) all.push({ kind: 'disk', id, place, isLeft: false });
+      for (const id of await findUnrecordedClusters(rows, place, recorded))
+        all.push({ kind: 'image', id, place, isLeft: false });
+    }
+    return this.#assess(all, captured.size === 0 || (await this.#checkVolumes()));
   }
 
   /** Returns the last copies that the current chain lacks. It usually costs one scan of the database. */
@@ -89,14 +95,14 @@ export class LastCopies {
 
   /** Returns the ids of the recorded clusters that no longer exist. */
   async findDeletedClusters(records: readonly CopyRecord[]): Promise<ReadonlySet<string>> {
-    const images = records.flatMap((record) => (record.kind === 'image' ? record.image : []));
+    const images = imagesByCluster(records);
     const findings = await this.#parts.clusters.examine(images);
-    return new Set(images.map(({ clusterId }) => clusterId).filter((id) => !findings.has(id)));
+    return new Set(images.keys().filter((id) => !findings.has(id)));
   }
 
   /** Returns the files that `carryOver` must copy. */
   async filesOf(copy: LastCopy): Promise<CarriedFiles> {
-    const images = copy.kind === 'image' ? [copy.image] : [];
+    const images = copy.kind === 'image' && copy.image ? [copy.image] : [];
     const captures = copy.kind === 'disk' ? await this.#capturesOf(copy.id) : [];
     const refs = copy.kind === 'content' ? await Array.fromAsync(this.#lostContentOf(copy)) : [];
     return {
@@ -157,11 +163,12 @@ export class LastCopies {
 
   async #assessImages(records: readonly CopyRecord[]): Promise<readonly LastCopy[]> {
     const images = records.filter((record) => record.kind === 'image');
-    const findings = await this.#parts.clusters.examine(images.map(({ image }) => image));
+    const findings = await this.#parts.clusters.examine(imagesByCluster(images));
     return images.flatMap((record) => {
       const finding = findings.get(record.id);
       if (finding === undefined || finding.standing === 'renewable') return [];
-      const description = `the keys of HSM cluster ${record.id} as of ${isoTime(record.image.created)} (${finding.reason})`;
+      const asOf = record.image ? ` as of ${isoTime(record.image.created)}` : '';
+      const description = `the keys of HSM cluster ${record.id}${asOf} (${finding.reason})`;
       return { ...record, standing: finding.standing, description };
     });
   }
@@ -223,6 +230,9 @@ export async function describeRotationLoss(
   const copies = (await lastCopies.list()).filter((copy) => !copy.isLeft && isAtRisk(copy));
   return nameCopies([...copies, ...(lacking === undefined ? [] : [{ description: lacking }])]) || undefined;
 }
+
+const imagesByCluster = (records: readonly CopyRecord[]) =>
+  new Map(records.filter((record) => record.kind === 'image').map(({ id, image }) => [id, image]));
 
 /** A row is named by a table and an id, with a space between them. The other losses are those of disks. */
 const lostRowsOf = ({ lost = [] }: ContentRecord): readonly string[] =>

@@ -4,12 +4,13 @@
  * docs/internals/formats/backup-repository.md#last-copies.
  */
 
+import { assertDefined } from '@lockholm/base/ids';
 import type { StoredImage } from '@lockholm/cloudhsm';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
 import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import { settingTable } from '@lockholm/platform/database/table';
-import { listBackups } from '../record.ts';
+import { getBackup, listBackups, updateBackup } from '../record.ts';
 
 /** A set of files that a server can read together: a folder, or the files of one seal in a bucket. */
 export interface CopyPlace {
@@ -40,7 +41,8 @@ interface PlacedRecord {
 /** The newest image of an HSM cluster. Every cluster with an image has this record. */
 export interface ImageRecord extends PlacedRecord {
   readonly kind: 'image';
-  readonly image: StoredImage;
+  /** Absent if release 0.9.0 was the last to write to the place, so that only its recovery points list it. */
+  readonly image?: StoredImage;
 }
 
 /** A volume or EBS snapshot, from the start of a chain in another place until that place has its captures. */
@@ -59,6 +61,9 @@ export interface ContentRecord extends PlacedRecord {
 
 export type CopyRecord = ImageRecord | DiskRecord | ContentRecord;
 
+/** Whether the record says which files `carryOver` must copy. */
+export const namesFiles = (record: CopyRecord): boolean => record.kind !== 'image' || 'image' in record;
+
 export const copyRecordTable = settingTable.as<CopyRecord>();
 export const copyRowId = (id: string): string => `last-copy/${id}`;
 
@@ -71,6 +76,22 @@ export const findWrittenPlaces = async (rows: Rows): Promise<readonly CopyPlace[
   (await listBackups(rows))
     .filter(({ value }) => value.kind === 'repository' && value.status === 'Complete' && !value.isLeft)
     .map(({ id, value }) => copyPlace(id, value.path, value.seal));
+
+/** Returns the ids of the clusters of which release 0.9.0 has stored an image in the place, without a row. */
+export async function findUnrecordedClusters(
+  rows: Rows,
+  { repository }: CopyPlace,
+  recorded: ReadonlySet<string>,
+): Promise<readonly string[]> {
+  const { holds, hasImageRows } = (await getBackup(rows, repository))?.value ?? {};
+  if (hasImageRows) return [];
+  const remote = Object.values(holds?.remoteImages ?? {}).map(({ clusterId }) => clusterId);
+  return [...new Set([...Object.keys(holds?.hsmImages ?? {}), ...remote]).difference(recorded)];
+}
+
+/** Records that every image in the place has a row, so that an image without one counts as given up. */
+export const markImagesRecorded = (rows: Rows, { repository }: CopyPlace): Promise<void> =>
+  updateBackup(rows, repository, (known) => ({ ...assertDefined(known, 'record'), hasImageRows: true }));
 
 /** Whether `image` supersedes `other`. One that was made while the clock was ahead displaces no later one. */
 export const isNewerImage = (image: StoredImage, other: StoredImage | undefined, now: number): boolean =>

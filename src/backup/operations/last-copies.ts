@@ -5,6 +5,7 @@ import { validationError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { carriedFilesShape } from '../last-copies/carry.ts';
 import { isAtRisk, type LastCopy } from '../last-copies/list.ts';
+import { namesFiles } from '../last-copies/records.ts';
 import type { BackupParts } from '../status.ts';
 
 /** Returns the last copies that the current chain lacks, and cannot get from the server. */
@@ -36,7 +37,7 @@ export const listLastCopies = ({ lastCopies, path }: BackupParts) =>
       const advice = lastCopies.describe(copies);
       return {
         ...(path !== null && { Repository: path }),
-        Copies: await Array.fromAsync(copies, async (copy) => ({
+        Copies: await Array.fromAsync(copies.filter(namesFiles), async (copy) => ({
           Id: copy.id,
           Kind: copy.kind,
           Description: copy.description,

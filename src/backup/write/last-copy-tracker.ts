@@ -23,11 +23,13 @@ import {
   type CopyRecord,
   copyRecordTable,
   copyRowId,
+  findUnrecordedClusters,
   findWrittenPlaces,
   type ImageRecord,
   isNewerImage,
   isSamePlace,
   listCopyRecords,
+  markImagesRecorded,
 } from '../last-copies/records.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
@@ -50,7 +52,10 @@ export class LastCopyTracker {
   /** The images that were left behind when the last recovery point began. */
   leftImages: readonly StoredImage[] = [];
   readonly #parts: TrackerParts;
-  /** The unfinished searches for the blocks of disks, by the ids of the captures. */
+  /**
+   * The searches for the blocks of captures, by their ids. Those that have ended stay, because the search of
+   * a large full capture can outlast each differential capture of its volume.
+   */
   #searches = new Map<string, AsyncGenerator<void>>();
   /** Whether this session has begun a recovery point. Until then, the writer's losses prove nothing. */
   #hasWritten = false;
@@ -71,7 +76,8 @@ export class LastCopyTracker {
     const lacking = [];
     for (const copy of await lastCopies.list()) {
       if (!copy.isLeft || copy.standing !== 'certain') continue;
-      if (copy.kind !== 'image' || !(await this.#readCarried(copy.image))) lacking.push(copy);
+      const isCarried = copy.kind === 'image' && copy.image && (await this.#readCarried(copy.image));
+      if (!isCarried) lacking.push(copy);
     }
     const advice = lastCopies.describe(lacking);
     if (advice !== undefined)
@@ -88,7 +94,7 @@ export class LastCopyTracker {
     const found: StoredImage[] = [];
     for (const { value } of (await this.#listImages().catch(this.#ignoreIfCorrupt)) ?? []) {
       const { id, image, isLeft } = value;
-      if (!isNewerImage(image, byCluster.get(id), source.clock.now())) continue;
+      if (image === undefined || !isNewerImage(image, byCluster.get(id), source.clock.now())) continue;
       if (!isLeft) {
         // The recovery point that lists this image is damaged, or cannot be authenticated after a rotation.
         if (await this.#read(image.copy, image)) found.push(image);
@@ -115,7 +121,8 @@ export class LastCopyTracker {
       const { clusterId: id } = image;
       const stored = records.get(id);
       records.delete(id);
-      if (stored?.value.isLeft && isNewerImage(stored.value.image, image, source.clock.now())) continue;
+      const left = stored?.value.isLeft ? stored.value.image : undefined;
+      if (left !== undefined && isNewerImage(left, image, source.clock.now())) continue;
       const record: ImageRecord = { kind: 'image', id, place, isLeft: false, image };
       if (!isDeepStrictEqual(record, stored?.value))
         changes.push(copyRecordTable.upsert(copyRowId(id), stored, record));
@@ -124,6 +131,7 @@ export class LastCopyTracker {
     for (const stored of records.values())
       if (!stored.value.isLeft) changes.push(copyRecordTable.delete(stored));
     await this.#commit(changes);
+    if (changes.length > 0) await markImagesRecorded(source.rows, place);
   }
 
   /** Ends the records of disks that the repository has by now, and of deleted clusters. */
@@ -144,11 +152,13 @@ export class LastCopyTracker {
       const { kind, id } = stored.value;
       if (deleted.has(id)) ended.push(copyRecordTable.delete(stored));
       if (kind !== 'disk') continue;
-      const needed = restoredCaptures(byDisk.get(id) ?? []);
-      const key = needed.map((capture) => capture.id).join();
-      const search = earlier.get(key) ?? awaitBlocks(repository, needed);
-      if ((await search.next()).done) ended.push(copyRecordTable.delete(stored));
-      else searches.set(key, search);
+      let isWhole = true;
+      for (const capture of restoredCaptures(byDisk.get(id) ?? [])) {
+        const search = earlier.get(capture.id) ?? awaitBlocks(repository, capture);
+        searches.set(capture.id, search);
+        if (!(await search.next()).done) isWhole = false;
+      }
+      if (isWhole) ended.push(copyRecordTable.delete(stored));
     }
     this.#searches = searches;
     await this.#commit(ended).catch(ignoreConflict);
@@ -189,20 +199,23 @@ export class LastCopyTracker {
         : copyRecordTable.delete(stored);
     });
     const former = (await findWrittenPlaces(source.rows)).find((each) => !isSamePlace(each, place));
+    const recorded = new Set(records.map(({ value }) => value.id));
+    const clusters = former ? await findUnrecordedClusters(source.rows, former, recorded) : [];
     if (former !== undefined) {
       const disks = new Set((await source.captures.list()).map(({ disk }) => disk));
       const left = { place: former, isLeft: true };
       const added: readonly CopyRecord[] = [
+        ...clusters.map((id) => ({ ...left, kind: 'image', id }) as const),
         ...disks.values().map((id) => ({ ...left, kind: 'disk', id }) as const),
         { ...left, kind: 'content', id: `objects-${former.repository}-${former.seal ?? 0}` },
       ];
-      const recorded = new Set(records.map(({ value }) => value.id));
       for (const record of added)
         if (!recorded.has(record.id)) changes.push(copyRecordTable.insert(copyRowId(record.id), record));
     }
     await this.#commit(changes);
+    if (former && clusters.length > 0) await markImagesRecorded(source.rows, former);
     this.leftImages = (await this.#listImages()).flatMap(({ value }) =>
-      value.isLeft ? { ...value.image, isLeftBehind: true as const } : [],
+      value.isLeft && value.image ? { ...value.image, isLeftBehind: true as const } : [],
     );
     return former;
   }
@@ -222,16 +235,13 @@ export class LastCopyTracker {
     return image.content.size === 0 ? Buffer.alloc(0) : this.#read(carriedImageName(image.backupId), image);
   }
 
-  /** Returns undefined unless the file has the image. */
+  /** Returns undefined unless the file is intact, and has the image. */
   async #read(name: string, { content }: StoredImage): Promise<Buffer | undefined> {
     const chunks: Buffer[] = [];
-    await readCopy(
-      this.#parts.repository,
-      name,
-      (chunk, at) => at < content.size && chunks.push(chunk),
-    ).catch(ignoreDamage);
+    const take = (chunk: Buffer, at: number) => at < content.size && chunks.push(chunk);
+    const isIntact = await readCopy(this.#parts.repository, name, take).then(() => true, ignoreDamage);
     const bytes = Buffer.concat(chunks);
-    return hash('sha256', bytes) === content.sha256 ? bytes : undefined;
+    return isIntact && hash('sha256', bytes) === content.sha256 ? bytes : undefined;
   }
 
   async #commit(changes: readonly RowsChange[]): Promise<void> {
@@ -249,17 +259,12 @@ function restoredCaptures(own: readonly Capture[]): readonly Capture[] {
 }
 
 /**
- * Ends once the repository has the captures with all their blocks. It yields at each missing file, and tests
+ * Ends once the repository has the capture with all its blocks. It yields at each missing file, and tests
  * that file again when it is resumed, so that every block is looked up only once.
  */
-async function* awaitBlocks(
-  repository: RepositoryAccess,
-  captures: readonly Capture[],
-): AsyncGenerator<void> {
-  for (const capture of captures) {
-    let manifest = await Manifest.readFromRepository(repository, capture);
-    for (; manifest === undefined; manifest = await Manifest.readFromRepository(repository, capture)) yield;
-    for (const sha256 of manifest.blocks().keys())
-      while (!(await repository.copy(blockCopy(capture, sha256), null))) yield;
-  }
+async function* awaitBlocks(repository: RepositoryAccess, capture: Capture): AsyncGenerator<void> {
+  let manifest = await Manifest.readFromRepository(repository, capture);
+  for (; manifest === undefined; manifest = await Manifest.readFromRepository(repository, capture)) yield;
+  for (const sha256 of manifest.blocks().keys())
+    while (!(await repository.copy(blockCopy(capture, sha256), null))) yield;
 }

@@ -32,7 +32,7 @@ import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '
 import { describeMade, hsmBackupTable } from '../model/backup.ts';
 import { type ClusterRecord, clusterTable } from '../model/cluster.ts';
 import { newId } from '../model/ids.ts';
-import { examineImages, type ImageFinding } from './last-images.ts';
+import { examineImages, type ImageFinding, type ImagesByCluster } from './last-images.ts';
 
 /** A cluster whose image is out of date, and the reason. */
 export interface StaleCluster {
@@ -91,7 +91,7 @@ export class ClusterImages {
   }
 
   /** Finds out which of these images may be the last copy of their cluster's keys. */
-  examine(images: readonly ClusterImage[]): Promise<ReadonlyMap<string, ImageFinding>> {
+  examine(images: ImagesByCluster): Promise<ReadonlyMap<string, ImageFinding>> {
     return examineImages(images, this.#parts);
   }
 

@@ -13,23 +13,26 @@ export type ImageFinding =
   | { readonly standing: 'renewable' }
   | { readonly standing: 'certain' | 'possible' | 'replaceable'; readonly reason: string };
 
+/** A cluster's entry is undefined if it has an image of which nothing else is known. */
+export type ImagesByCluster = ReadonlyMap<string, ClusterImage | undefined>;
+
 /** Returns a finding for each image, by cluster id. A deleted cluster has none. */
 export async function examineImages(
-  images: readonly ClusterImage[],
+  images: ImagesByCluster,
   parts: CloudHsm,
 ): Promise<ReadonlyMap<string, ImageFinding>> {
-  const byCluster = new Map(images.map((image) => [image.clusterId, image]));
-  const wanted: (readonly [ClusterRecord | undefined, ClusterImage])[] = [];
-  if (images.length > 0)
+  const wanted = new Map<string, ClusterRecord | undefined>();
+  if (images.size > 0)
     for await (const { id, value: cluster } of scanAllPastDamage(parts.rows, clusterTable, '')) {
-      const image = byCluster.get(id.slice(id.lastIndexOf('/') + 1));
-      if (image !== undefined && (cluster === undefined || cluster.state === 'ACTIVE'))
-        wanted.push([cluster, image]);
+      const clusterId = id.slice(id.lastIndexOf('/') + 1);
+      if (images.has(clusterId) && (cluster === undefined || cluster.state === 'ACTIVE'))
+        wanted.set(clusterId, cluster);
     }
-  const findings = wanted.map(async ([cluster, image]) => {
+  const findings = wanted.entries().map(async ([id, cluster]) => {
+    const image = images.get(id);
     const finding = await askHsms(cluster, image, parts);
-    const isSpared = finding.standing !== 'renewable' && (await hasSpare(image, parts));
-    return [image.clusterId, isSpared ? { ...finding, standing: 'replaceable' as const } : finding] as const;
+    const isSpared = finding.standing !== 'renewable' && (await hasSpare(id, image, parts));
+    return [id, isSpared ? { ...finding, standing: 'replaceable' as const } : finding] as const;
   });
   return new Map(await Promise.all(findings));
 }
@@ -37,7 +40,7 @@ export async function examineImages(
 /** `cluster` is undefined if its row is damaged. */
 async function askHsms(
   cluster: ClusterRecord | undefined,
-  image: ClusterImage,
+  image: ClusterImage | undefined,
   parts: CloudHsm,
 ): Promise<ImageFinding> {
   if (cluster === undefined) return { standing: 'possible', reason: 'its row in the database is damaged' };
@@ -55,5 +58,9 @@ async function askHsms(
 }
 
 /** Whether a new chain would get the image from this node's spare copy. */
-const hasSpare = async (image: ClusterImage, { images }: CloudHsm): Promise<boolean> =>
-  (await images.spares?.newerThan({ ...image, isLeftBehind: true }, image.clusterId)) !== undefined;
+const hasSpare = async (
+  id: string,
+  image: ClusterImage | undefined,
+  { images }: CloudHsm,
+): Promise<boolean> =>
+  (await images.spares?.newerThan(image && { ...image, isLeftBehind: true }, id)) !== undefined;

@@ -72,8 +72,8 @@ export function registerCarryOver(backup: Command, settings: BackupSettings): vo
     )
     .addHelpText('after', '\nExit code 3: a last copy is still left behind.')
     .action(async (from, to, { data }, self) => {
-      const { Repository, Copies } = await callOperator(data, 'ListLastCopies', {});
-      if (Copies.length === 0) return print('No last copy is left behind.');
+      const { Repository, Copies, Advice } = await callOperator(data, 'ListLastCopies', {});
+      if (Advice === undefined) return print('No last copy is left behind.');
       if (Repository !== (isBucketUrl(to) ? to : resolve(to)))
         throw new Failure(
           `The server writes to ${printable(Repository ?? 'no repository')}, and not to ${to}.`,
