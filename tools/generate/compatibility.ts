@@ -199,6 +199,8 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 - On disconnect, the HSMs discard the password of \`kmsuser\` and sign a receipt. To reconnect, have a cluster
   administrator set a new password, and pass it to \`UpdateCustomKeyStore\`. Until then, connecting fails with
   \`INVALID_CREDENTIALS\`. The state stays \`DISCONNECTING\` while no HSM responds.
+- \`ConnectCustomKeyStore\` has the additional parameter \`RotatePassword\`. KMS then replaces the password of a
+  connected store without an interruption, and returns \`PasswordRotated\` once every HSM has the new one.
 - A store that fails with \`INSUFFICIENT_CLOUDHSM_HSMS\` (its HSMs are locked or catching up) or \`NETWORK_ERRORS\`
   connects automatically once an HSM is active.
 - A cluster is DEGRADED if none of its HSMs is active, as when all are locked. You cannot create a store on it, and

@@ -166,7 +166,7 @@ for (const [isComplete, first] of [
         return storedCredentials.create(store);
       },
     });
-    await assert.rejects(rotatePassword(timer, { ...parts, credentials }));
+    await assert.rejects(rotatePassword(timer, { ...parts, credentials }), { code: 'conflict' });
     const stored = (await storedCredentials.passwords(store)).map(([, password]) => password);
     assert.deepEqual(stored, isComplete ? [valid] : [valid, 'the-old-one']);
   });
