@@ -11,7 +11,7 @@ import {
   malformedPolicy,
 } from '@lockholm/platform/auth/directory/errors';
 import { requireAttachablePolicy } from '@lockholm/platform/auth/directory/policy-reference';
-import { checkNameLengths, type PolicyDocument, parsePolicy } from '@lockholm/policy/document';
+import { checkNewPolicy, type PolicyDocument, parsePolicy } from '@lockholm/policy/document';
 
 export const limits = {
   accessKeysPerUser: 2,
@@ -42,11 +42,11 @@ export function requireTrustPolicy(document: string): PolicyDocument {
 
 /**
  * Throws LimitExceeded if the document has more than `limit` characters, not counting white space, and
- * MalformedPolicyDocument if it has a very long name.
+ * MalformedPolicyDocument if `checkNewPolicy` refuses it.
  */
 export function requireSize(document: string, limit: number): void {
   if (sizeOf(document) > limit) throw limitExceeded(`Cannot exceed quota for PolicySize: ${limit}`);
-  checkingPolicy(() => checkNameLengths(document));
+  checkingPolicy(() => checkNewPolicy(document));
 }
 
 /** Throws MalformedPolicyDocument if a Sid is repeated or not alphanumeric. KMS and S3 accept any text. */

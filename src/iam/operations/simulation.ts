@@ -18,12 +18,7 @@ import { loadPolicy } from '@lockholm/platform/auth/directory/policy-reference';
 import { callerByArn } from '@lockholm/policy/caller';
 import { type CompiledPolicy, compilePolicy } from '@lockholm/policy/compile';
 import { decide, type Policies } from '@lockholm/policy/decide';
-import {
-  type Attachment,
-  checkNameLengths,
-  type PolicyDocument,
-  parsePolicy,
-} from '@lockholm/policy/document';
+import { type Attachment, checkNewPolicy, type PolicyDocument, parsePolicy } from '@lockholm/policy/document';
 import { decidingStatements } from '@lockholm/policy/explain';
 import { lowerCase, variablesIn } from '@lockholm/policy/pattern';
 import { operation } from '../operation.ts';
@@ -49,7 +44,7 @@ const ELEMENT_STEPS = 100;
 async function parse(document: string, attachment: Attachment, budget: StepBudget): Promise<PolicyDocument> {
   await budget.nextItem();
   budget.spend(PARSE_STEPS * document.length);
-  checkingPolicy(() => checkNameLengths(document));
+  checkingPolicy(() => checkNewPolicy(document));
   const parsed = checkingPolicy(() => parsePolicy(document, attachment));
   await budget.nextItem();
   budget.spend(PARSE_STEPS * document.length);

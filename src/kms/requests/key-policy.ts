@@ -6,7 +6,7 @@ import type { Target } from '@lockholm/base/aws/call';
 import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
 import { ServiceError } from '@lockholm/base/errors';
 import { type AccountId, rootArn } from '@lockholm/base/ids';
-import { checkNameLengths, type PolicyDocument, PolicyError, parsePolicy } from '@lockholm/policy/document';
+import { checkNewPolicy, type PolicyDocument, PolicyError, parsePolicy } from '@lockholm/policy/document';
 import type { Kms, KmsCall } from '../dependencies.ts';
 import { limitExceeded, malformedPolicy, noPolicyDocument, validationError } from '../errors.ts';
 import type { ManagedService } from '../model/managed-services.ts';
@@ -100,7 +100,7 @@ export async function newKeyPolicy(
 
 function parse(text: string): PolicyDocument {
   try {
-    checkNameLengths(text);
+    checkNewPolicy(text);
     if (!isJson(text)) throw noPolicyDocument();
     return parsePolicy(text, 'key');
   } catch (error) {

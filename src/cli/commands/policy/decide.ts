@@ -6,12 +6,12 @@
 import { createReadStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { messageOf } from '@lockholm/base/errors';
-import { readTextLines, TextFileError } from '@lockholm/base/files/text-file';
+import { readTextLines } from '@lockholm/base/files/text-file';
 import { findDuplicateKey } from '@lockholm/base/text/duplicate-key';
 import { printable } from '@lockholm/base/text/printable';
 import { SchemaError } from '@lockholm/base/text/schema';
 import { type DecisionResult, decideCase } from '@lockholm/platform/auth/decision-case';
-import { PolicyError } from '@lockholm/policy/document';
+import { checkNewPolicy, PolicyError } from '@lockholm/policy/document';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
@@ -49,7 +49,10 @@ interface Source {
 const open = (name: string): Source =>
   name === '-' ? { name: 'standard input', stream: process.stdin } : { name, stream: createReadStream(name) };
 
-/** Yields the lines that are not blank. Throws Failure if there is none, which must not pass as success. */
+/**
+ * Yields the lines that are not blank. Throws Failure if there is none, which must not pass as success, or if
+ * the file is pretty-printed.
+ */
 async function* documentsOf({ name, stream }: Source): AsyncGenerator<{ line: string; at: string }> {
   let number = 0;
   let isEmpty = true;
@@ -57,11 +60,16 @@ async function* documentsOf({ name, stream }: Source): AsyncGenerator<{ line: st
     for await (const line of readTextLines(stream, name)) {
       number++;
       if (line.trim() === '') continue;
+      if (isEmpty && line.trim() === '{')
+        throw new Failure(
+          `${name}:${number}: each document must be on one line. Convert the file with jq -c.`,
+          EXIT_USAGE,
+        );
       isEmpty = false;
       yield { line, at: `${name}:${number}` };
     }
   } catch (error) {
-    if (error instanceof TextFileError) throw error;
+    if (error instanceof Failure) throw error;
     throw new Failure(`Cannot read ${name}: ${messageOf(error)}`, EXIT_USAGE);
   }
   if (isEmpty) throw new Failure(`There is no document to evaluate in ${name}.`, EXIT_USAGE);
@@ -83,14 +91,21 @@ async function decideAll(names: readonly string[], out: { write(text: string): u
   if (unexpected > 0) throw new Failure(`${unexpected} did not get the expected decision.`);
 }
 
+/** Keeps the digits of a number such as 1.10 as text. Numeric operators accept that text too. */
+const keepDigits = (_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown =>
+  typeof value === 'number' && String(value) !== source && !/e/i.test(source) ? source : value;
+
 function decideLine(line: string): DecisionResult | { readonly error: string } {
   try {
-    const document: unknown = JSON.parse(line);
+    checkNewPolicy(line);
+    const document: unknown = JSON.parse(line, keepDigits);
     const repeated = findDuplicateKey(line);
     if (repeated !== undefined) return { error: `The member ${printable(repeated)} appears twice.` };
     return decideCase(document);
   } catch (error) {
-    if (error instanceof SyntaxError) return { error: `Not a JSON document on one line: ${error.message}` };
+    // A reviver throws RangeError if the nesting is very deep.
+    if (error instanceof SyntaxError || error instanceof RangeError)
+      return { error: `Not a JSON document on one line: ${error.message}` };
     if (error instanceof SchemaError || error instanceof PolicyError) return { error: error.message };
     throw error;
   }

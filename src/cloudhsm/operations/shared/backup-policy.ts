@@ -7,7 +7,7 @@ import { accountInArn, parseAccountId } from '@lockholm/base/ids';
 import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { toPrincipalArns, toPrincipalIds } from '@lockholm/platform/auth/directory/principal-ids';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { checkNameLengths, PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
+import { checkNewPolicy, PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
 import type { CloudHsm, CloudHsmCall } from '../../dependencies.ts';
 import { invalidRequest } from '../../errors.ts';
 import type { BackupPolicy, BackupRecord } from '../../model/backup.ts';
@@ -29,7 +29,7 @@ export async function newBackupPolicy(
   { rows }: CloudHsm,
 ): Promise<BackupPolicy> {
   try {
-    checkNameLengths(text);
+    checkNewPolicy(text);
     const { statements } = parsePolicy(text, 'resource');
     if (!statements.every(hasSharingActions))
       throw new PolicyError(`Its statements can only have the actions ${ACTIONS.join(' and ')}.`);

@@ -9,7 +9,7 @@ import { requireAttachablePolicy } from '@lockholm/platform/auth/directory/polic
 import { credentialOriginOf } from '@lockholm/platform/auth/people';
 import { encodeSession, MAX_TOKEN, newSession, padSession } from '@lockholm/platform/auth/session';
 import { originClaims } from '@lockholm/platform/auth/session-origin';
-import { parsePolicy } from '@lockholm/policy/document';
+import { checkNewPolicy, parsePolicy } from '@lockholm/policy/document';
 import { requireValidSids, requireValidTags } from '../../index.ts';
 import type { Sts } from '../dependencies.ts';
 import { invalid, invalidParameter, packedPolicyTooLarge } from '../errors.ts';
@@ -55,7 +55,10 @@ export async function sessionLimits(
   if (PolicyArns.length > MAX_MANAGED) throw tooLong('policyArns', MAX_MANAGED);
   const size = PolicyArns.reduce((sum, { arn = '' }) => sum + arn.length, Policy.length);
   if (size > MAX_POLICIES) throw tooLarge(size, MAX_POLICIES);
-  if (Policy !== '') requireValidSids(checkingPolicy(() => parsePolicy(Policy, 'identity')));
+  if (Policy !== '') {
+    checkingPolicy(() => checkNewPolicy(Policy));
+    requireValidSids(checkingPolicy(() => parsePolicy(Policy, 'identity')));
+  }
   const managed = await Promise.all(
     PolicyArns.map(({ arn = '' }) => requireAttachablePolicy(directory, account, arn)),
   );

@@ -3,7 +3,7 @@ import type { Call } from '@lockholm/base/aws/call';
 import { ServiceError } from '@lockholm/base/errors';
 import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
 import {
-  checkNameLengths,
+  checkNewPolicy,
   type PolicyDocument,
   PolicyError,
   parsePolicy,
@@ -116,7 +116,7 @@ async function withIds(text: string, principals: S3['principals']): Promise<stri
 
 function parse(text: string): PolicyDocument {
   try {
-    checkNameLengths(text);
+    checkNewPolicy(text);
     if (!isObject(text)) throw malformedPolicy("Policies must be valid JSON and the first byte must be '{'");
     return parsePolicy(text, 'resource');
   } catch (error) {
