@@ -5,7 +5,7 @@
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
-import { findTildeProblem } from '@lockholm/base/files/tilde';
+import { findExpansionProblem } from '@lockholm/base/files/unexpanded-path';
 import { parseAccountId, parseRegion, type Region } from '@lockholm/base/ids';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { isNetwork } from '@lockholm/base/net/trusted-proxies';
@@ -59,7 +59,7 @@ export const optional =
  */
 export const path: PathParser<string> = (raw, folder) => {
   const given = text(raw, 'a path');
-  const problem = findTildeProblem(given, folder);
+  const problem = findExpansionProblem(given, folder);
   if (problem !== undefined) throw new NotAllowed(problem);
   return resolve(folder, given);
 };

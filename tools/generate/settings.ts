@@ -34,7 +34,7 @@ This page lists every setting of the server and its hosts. You can give a settin
 3. in the [configuration file](../deployment/configuration.md#settings): \`log-level: debug\`
 
 \`--config\` or \`LOCKHOLM_CONFIG\` names the configuration file. The default is \`./lockholm.yaml\`, if it belongs to you or to root. Paths in the file
-are relative to its folder. A path that begins with \`~\` is refused, because only a shell expands it.
+are relative to its folder. A path that begins with \`~\` or a variable, such as \`$HOME\`, is refused, because only a shell expands them.
 
 Save the configuration file, and every other text file that you give to Lockholm, as UTF-8. A byte order mark and Windows line ends are accepted. Comments in files of keys, certificates and credentials may also be in an encoding such as Windows-1252.
 In the file of a database password or a PIN, everything before the line end is a part of the secret, even a byte order mark. A configuration file can have up to 4 MiB, and an init file up to 64 MiB.

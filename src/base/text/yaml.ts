@@ -65,7 +65,11 @@ export function parseYamlDocument(text: string, options?: Options): Document.Par
   const errors = document.errors.filter(({ code }) => code !== 'MULTIPLE_DOCS');
   if (errors.length === document.errors.length) return document;
   const later = parseAllDocuments(withLineFeeds(text)).slice(1);
-  if (!later.every((each) => isEmptyDocument(each) && each.errors.length === 0)) return document;
+  if (!later.every((each) => isEmptyDocument(each) && each.errors.length === 0)) {
+    for (const error of document.errors.filter((each) => !errors.includes(each)))
+      error.message = 'only one YAML document is allowed. Remove the line --- before the second.';
+    return document;
+  }
   document.errors = errors;
   // Keep the comments after the separator, because the caller may write the document back.
   const comments = later.flatMap((each) => [each.commentBefore, each.contents?.comment, each.comment]);

@@ -60,6 +60,7 @@ export function parseEndpoint(given: string): string {
  * the server nor repeated in the error.
  */
 export function parseRecipient(given: string): string {
-  if (/^age1[a-z0-9]+$/.test(given)) return given;
+  const recipient = given.trimEnd();
+  if (/^age1[a-z0-9]+$/.test(recipient)) return recipient;
   throw new Failure('An age recipient begins with age1. To print yours: age-keygen -y KEY-FILE', EXIT_USAGE);
 }

@@ -54,7 +54,7 @@ async function findAccountId(
   const listed = usesSocket ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
   if (listed === undefined)
     throw new Failure(
-      `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,
+      `${given} is not an account ID, which has twelve digits. Only the operator of a running server can use names.`,
       EXIT_USAGE,
     );
   const [id, ...others] = listed.Accounts.filter(({ Name }) => Name === given).map((each) => each.AccountId);

@@ -1,8 +1,8 @@
 /**
- * Refuses a `~` that the shell has not expanded, as in `--html=~/report.html`, wherever a command takes a
- * path. The command would otherwise use a folder named `~`.
+ * Refuses a `~` or a variable that the shell has not expanded, as in `--html=~/report.html`, wherever a
+ * command takes a path. The command would otherwise use a folder of that name.
  */
-import { findTildeProblem } from '@lockholm/base/files/tilde';
+import { findExpansionProblem } from '@lockholm/base/files/unexpanded-path';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
@@ -10,7 +10,7 @@ import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 const PATH = /[<[](?:files?|folder|path)\b/;
 
 /** Applies to the options and arguments of every subcommand. */
-export function refuseTildes(program: Command): void {
+export function refuseUnexpandedPaths(program: Command): void {
   program.hook('preAction', (_, command) => {
     const given: readonly (readonly [string, unknown])[] = [
       ...command.options.map((each) => [each.flags, command.getOptionValue(each.attributeName())] as const),
@@ -20,7 +20,7 @@ export function refuseTildes(program: Command): void {
     ];
     for (const [name, values] of given.filter(([name]) => PATH.test(name)))
       for (const value of [values].flat()) {
-        const problem = typeof value === 'string' ? findTildeProblem(value, process.cwd()) : undefined;
+        const problem = typeof value === 'string' ? findExpansionProblem(value, process.cwd()) : undefined;
         if (problem !== undefined) throw new Failure(`${name} is refused: ${problem}`, EXIT_USAGE);
       }
   });

@@ -17,7 +17,7 @@ import {
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 import { refuseRepeatedLists } from './list-options.ts';
-import { refuseTildes } from './path-options.ts';
+import { refuseUnexpandedPaths } from './path-options.ts';
 
 /** Flags as given on the command line, by option's name. */
 export type Flags = Readonly<Record<string, string | undefined>>;
@@ -183,7 +183,7 @@ export async function runProgram(
 ): Promise<number> {
   exitOnBrokenPipe();
   refuseRepeatedLists(program);
-  refuseTildes(program);
+  refuseUnexpandedPaths(program);
   try {
     requireNode(process.versions.node);
     // A usage error would print the argument.

@@ -41,6 +41,12 @@ export async function applyInitFile(apiProcess: InitStart): Promise<readonly str
     import('./file.ts'),
   ]);
   const documents = readInit(file, { defersEncoding: true });
+  if (documents.length === 0) {
+    log.warn('nothing was applied: the setting init leads to no document in a .yaml, .yml or .json file', {
+      file,
+    });
+    return [];
+  }
   const history = settings.dev ? noHistory : storedHistory(rows);
   let isComplete = false;
   // Multi-party approval may be turned on while a node waits, so the node checks for it after it has the

@@ -12,7 +12,9 @@ export interface BucketProfile {
 }
 
 /** Loads the credentials. Rejects with BucketError `refused` if they are missing or cannot be read. */
-export async function loadProfile(settings: BucketSettings): Promise<BucketProfile> {
+export async function loadProfile(
+  settings: Pick<BucketSettings, 'url' | 'credentials'>,
+): Promise<BucketProfile> {
   const read = (file: string) =>
     readCredentialFile(file).catch((error) => {
       throw new BucketError('refused', `A file for ${settings.url} cannot be read: ${messageOf(error)}`);

@@ -9,6 +9,7 @@ import { restoreCommand } from '@lockholm/backup/inspect';
 import { messageOf, ServiceError } from '@lockholm/base/errors';
 import { DataFolderError } from '@lockholm/base/files/data-folder';
 import { diskFull, releaseStartReserve } from '@lockholm/base/files/disk-space';
+import { TextFileError } from '@lockholm/base/files/text-file';
 import { TlsError } from '@lockholm/base/files/trust/material';
 import { JsonLog } from '@lockholm/base/log';
 import { isDiskFull } from '@lockholm/base/outage';
@@ -50,6 +51,7 @@ const REFUSALS = [
   ListenError,
   TlsError,
   InitError,
+  TextFileError,
   ServiceError,
 ];
 

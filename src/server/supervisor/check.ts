@@ -8,11 +8,15 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { isReplacing } from '@lockholm/backup/inspect';
 import { messageOf } from '@lockholm/base/errors';
 import { databasePath, pendingRestorePath } from '@lockholm/base/files/data-files';
+import { authoritiesFile, type TrustSource } from '@lockholm/base/files/trust/material';
 import { hardened } from '@lockholm/base/processes/hardening';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import { findAuthorityProblem } from '@lockholm/operator/tls/settle-authority';
 import { checkServerFiles } from '@lockholm/operator/tls/tls';
 import { checkKeyHosts, checkStoreHosts } from '@lockholm/operator/unlisted-hosts';
+import { loadProfile } from '@lockholm/platform/bucket/profile';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { parsePostgresUrl, trustSourcesOf } from '@lockholm/platform/database/postgres/address';
 import { requireSpaceForCopy } from '@lockholm/platform/database/rebuild-space';
 import { openUnverifiedRows } from '@lockholm/platform/database/sqlite/inspect';
 import { remoteHsmHosts } from '@lockholm/settings/hsm-hosts';
@@ -37,6 +41,9 @@ export async function findStartProblems(settings: Settings, config?: string): Pr
     () => store === null && requireSpaceForCopy(databasePath(data)),
     () => checkSeal(settings),
     () => checkServerFiles(settings),
+    ...trustSourcesIn(settings).map((source) => () => requireUsable(source)),
+    () => checkCredentials(settings.objects, settings.objectsCredentials),
+    () => checkCredentials(settings.backup, settings.backupCredentials),
     () => settings.tls === 'auto' && requireAuthority(data),
     () => checkRepository(settings),
     () => withIssuerKeys(settings),
@@ -44,6 +51,34 @@ export async function findStartProblems(settings: Settings, config?: string): Pr
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));
   return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/** Returns the sources of the CAs that the settings name, and of the certificate for the database. */
+function trustSourcesIn({ objectsCa, backupCa, attestationRoots, store }: Settings): TrustSource<unknown>[] {
+  const files = {
+    '--objects-ca': objectsCa,
+    '--backup-ca': backupCa,
+    '--attestation-roots': attestationRoots,
+  };
+  const postgres = store === null ? undefined : trustSourcesOf(parsePostgresUrl(store));
+  return [
+    ...Object.entries(files).map(([setting, path]) => (path ? authoritiesFile(setting, path) : undefined)),
+    postgres?.ca,
+    postgres?.client,
+  ].filter((source) => source !== undefined);
+}
+
+function requireUsable(source: TrustSource<unknown>): void {
+  try {
+    source.check(source.read());
+  } catch (cause) {
+    throw new Error(`${source.name} cannot be used: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** Rejects if a bucket's credentials file has no access key. */
+async function checkCredentials(url: string | null, credentials: string | null): Promise<void> {
+  if (url !== null && isBucketUrl(url) && credentials !== null) await loadProfile({ url, credentials });
 }
 
 /** Rejects if the key of the local CA is lost. The first start after a restore writes that key itself. */

@@ -50,7 +50,7 @@ export function registerAdd(seal: Command): void {
 
 /** Parses NAME=RECIPIENT. The error omits the argument, because it may be a private key. */
 function parseHolder(argument: string) {
-  const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument) ?? [];
+  const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument.trimEnd()) ?? [];
   if (Name === undefined || Recipient === undefined)
     throw new Failure(
       'Give each share holder as NAME=RECIPIENT, with a public key that begins with age1, not an SSH key or a file. To print it: age-keygen -y KEY-FILE',

@@ -1,4 +1,5 @@
 /** Resolves the address and the password with which commands and nodes connect to PostgreSQL. */
+import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@lockholm/base/errors';
 import { StoreError } from '../contract.ts';
@@ -21,7 +22,14 @@ export async function connectToStore<T>(
     password();
     return await open({ ...address, password });
   } catch (error) {
+    // Such a file is not refused in advance, because the database may not ask for the password.
+    const isUnavailable = error instanceof StoreError && error.code === 'unavailable';
+    if (isUnavailable && passwordFile !== null && !isUtf8Text(readFileSync(passwordFile)))
+      error.message += `. ${passwordFile} is not UTF-8: save it as UTF-8 without a byte order mark`;
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     throw new StoreError('unavailable', `a file for the database cannot be read: ${messageOf(error)}`);
   }
 }
+
+/** UTF-16 without a byte order mark can be valid UTF-8, but it has zero bytes. */
+const isUtf8Text = (bytes: Buffer): boolean => isUtf8(bytes) && !bytes.includes(0);
