@@ -273,3 +273,19 @@ test('a new machine replaces a lost one, with the key that was created last', as
   await write('after-replacement');
   await assertHealthy();
 });
+
+test('after a change of the public address, a restart of the service reconnects the host', async () => {
+  const awaitState = (state: string) =>
+    application.waitFor(`lockholm machine list --json | grep '"${state}"'`, APPLICATION);
+  await router.changeAddress();
+  await awaitState('not-connected');
+  const changed = await server.run(`lockholm admin set hsm-allow-list=${router.address}`);
+  await server.run(printedCommand(changed, 'admin reload'));
+  await asOwner('systemctl --user restart lockholm');
+  await awaitState('connected');
+  const findings = await failure(DOCTOR);
+  const commands = ['custody declare', 'key-store unlock'].map((words) => printedCommand(findings, words));
+  await withSecrets(() => asOwner(commands.join('\n')));
+  await write('after-new-address');
+  await assertHealthy();
+});
