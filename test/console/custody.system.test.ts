@@ -266,7 +266,14 @@ test('the list stays small with 10,000 keys, whose pages of findings it merges',
     if (!route.request().headers()['x-amz-target']?.endsWith('ListCustodyFindings')) return route.continue();
     const first = Number(route.request().postDataJSON().After ?? 0);
     const names = Array.from({ length: 200 }, (_, i) => `alias/key-${first + i}`);
-    const Subjects = names.map((Name) => ({ Name, Label: Name, Kind: 'key', About: 'key', Readers: [] }));
+    const Subjects = names.map((Name) => ({
+      Name,
+      Label: Name,
+      Kind: 'key',
+      About: 'key',
+      Readers: [],
+      Assumptions: [],
+    }));
     const Findings = [
       { Rank: 0, Title: 'Public', Text: 'anybody can read', Actor: 'anybody', Subjects: names },
     ];
