@@ -7,6 +7,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseBody, parseEnvelope } from '../../src/audit-verifier/log/entry.ts';
 import type { Call, Caller, CallRecord, Operation, Service } from '../../src/base/aws/call.ts';
+import { emptyRecord } from '../../src/base/aws/call-record.ts';
 import { canonicalContext } from '../../src/base/aws/encryption-context.ts';
 import { databasePath, journalPath } from '../../src/base/files/data-files.ts';
 import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/base/ids.ts';
@@ -237,15 +238,7 @@ async function perform(node: TestNode, service: Service, name: string, caller: C
     | Operation<object, unknown, unknown, RowsChange>
     | undefined;
   if (operation === undefined) throw new Error(`no operation ${name}`);
-  const record: CallRecord = {
-    owners: [],
-    allowedBy: [],
-    refusal: undefined,
-    resources: [],
-    uses: [],
-    responseElements: null,
-    additionalEventData: null,
-  };
+  const record: CallRecord = emptyRecord();
   const facts = {
     requestId: randomUUID(),
     time: node.parts.clock.now(),

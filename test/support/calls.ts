@@ -1,6 +1,8 @@
 /** What the pipeline and the job runner give to an operation or a job, for tests that run one directly. */
+
 import assert from 'node:assert/strict';
 import type { Call } from '../../src/base/aws/call.ts';
+import { emptyRecord } from '../../src/base/aws/call-record.ts';
 import { assertDefined, FIRST_ACCOUNT, parseRegion, rootArn } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
@@ -28,15 +30,7 @@ export const newCall = <Change = RowsChange>({
   sourceIp: '127.0.0.1',
   userAgent: 'test',
   tlsVersion: undefined,
-  record: {
-    owners: [],
-    allowedBy: [],
-    refusal: undefined,
-    resources: [],
-    uses: [],
-    responseElements: null,
-    additionalEventData: null,
-  },
+  record: emptyRecord(),
   budget: new StepBudget(),
   commit,
   commitStep: commit,

@@ -8,6 +8,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
+import { emptyRecord } from '@lockholm/base/aws/call-record';
 import { randomUUID } from '@lockholm/base/crypto/random';
 import { ServiceError } from '@lockholm/base/errors';
 import { assertDefined, HOME_REGION, OPERATOR_ACCOUNT } from '@lockholm/base/ids';
@@ -64,15 +65,7 @@ function readingCall(time: number): S3Call {
     sourceIp: '',
     userAgent: '',
     tlsVersion: undefined,
-    record: {
-      owners: [],
-      allowedBy: [],
-      refusal: undefined,
-      resources: [],
-      uses: [],
-      responseElements: null,
-      additionalEventData: null,
-    },
+    record: emptyRecord(),
     budget: new StepBudget(),
     commit,
     commitStep: commit,
