@@ -101,7 +101,10 @@ export async function changedDeclaration(
   const value = { facts, host, user, ...(identity && { identity }), ...(issuers.length > 0 && { issuers }) };
   if (last !== undefined) {
     const { from: _from, event: _event, ...before } = last;
-    if (isDeepStrictEqual(before, value)) return undefined;
+    // A new identity alone is not recorded, because a folder that was put back from a copy would otherwise
+    // have a change that its backup lacks.
+    const compared = before.identity === undefined ? value : { ...value, identity: before.identity };
+    if (isDeepStrictEqual(before, compared)) return undefined;
   }
   // Keep the rows in order even if the clock was set back.
   const from = Math.max(now, (last?.from ?? 0) + 1);
