@@ -1,7 +1,9 @@
 /** Reports the state of the API process's sandbox: docs/deployment/sandbox.md. */
 
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import { count, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
+import { isPresent } from '@lockholm/base/files/missing-files';
 import { isRefusedBySandbox, ownConfinement } from '@lockholm/base/processes/confined';
 import type { Need } from '@lockholm/base/processes/confinement';
 import { hsmsPath } from '@lockholm/keys/hsm-host/files';
@@ -31,10 +33,22 @@ export type SandboxStatus = ValueOf<typeof sandboxShape>;
  */
 const OPENED_AT_START = ['data', 'init', 'attestation-roots'];
 
+/**
+ * Whether a path is the recovery folder with its disk connected, as after each reboot to unlock HSMs. Only
+ * the custody report lists that folder, and assumes that one which it cannot list has its secrets. So new
+ * rules, which cost a restart, are needed only for a folder that may be empty.
+ */
+const isConnectedRecoveryFolder = async ({ setting, path }: Need): Promise<boolean> =>
+  setting === 'recovery-folder' && (await isPresent(join(path, 'lockholm.yaml')));
+
 /** Returns the paths that the settings need, but that the sandbox refuses now. */
 export async function findRefusedNeeds(settings: Settings): Promise<readonly Need[]> {
   const needs = apiProcessNeeds(settings).filter(({ setting }) => !OPENED_AT_START.includes(setting));
-  const isRefused = await Promise.all(needs.map(({ path }) => isRefusedBySandbox(path)));
+  const isRefused = await Promise.all(
+    needs.map(
+      async (need) => (await isRefusedBySandbox(need.path)) && !(await isConnectedRecoveryFolder(need)),
+    ),
+  );
   return needs.filter((_, index) => isRefused[index]);
 }
 

@@ -19,7 +19,7 @@ import {
   type RemoteImages,
 } from '@lockholm/backup/state';
 import { replacedPath } from '@lockholm/base/files/data-files';
-import { listIfExists } from '@lockholm/base/files/missing-files';
+import { isPresent, listIfExists } from '@lockholm/base/files/missing-files';
 import { readTextFile } from '@lockholm/base/files/text-file';
 import { isLoopback } from '@lockholm/base/net/loopback';
 import { processUser } from '@lockholm/base/processes/process-user';
@@ -77,11 +77,14 @@ export async function machineOf(
 }
 
 /**
- * Lists the recovery folder, which is empty if its disk was removed. If only root can list it, it is assumed
- * to contain what `init` put there, which includes the seal unless the seal was created on a key host.
+ * Lists the recovery folder, which is empty if its disk was removed. If only root can list it, or its disk
+ * was mounted after the sandbox was set up, it is assumed to contain what `init` put there. That includes the
+ * seal, unless the seal was created on a key host and no copy is found.
  */
 const namesInRecoveryFolder = (folder: string, { KeyHostSince }: SealState): Promise<readonly string[]> =>
-  listIfExists(folder).catch(() => [...(KeyHostSince === 1 ? [] : ['seal']), 'credentials']);
+  listIfExists(folder).catch(async () =>
+    KeyHostSince !== 1 || (await isPresent(join(folder, 'seal'))) ? ['seal', 'credentials'] : ['credentials'],
+  );
 
 /**
  * A placeholder for the path of the seal's copy in the recovery folder, which the server may be unable to
