@@ -7,7 +7,7 @@ import { resolve as resolvePath } from 'node:path';
 import { awsFiles, noProfiles } from '@lockholm/aws-profiles/files';
 import { endpointInEnvironment, hasProfileVariable, resolveProfile } from '@lockholm/aws-profiles/resolve';
 import { messageOf } from '@lockholm/base/errors';
-import { ConnectionError } from '@lockholm/base/net/connection-error';
+import { ConnectionError, isUntrusted } from '@lockholm/base/net/connection-error';
 import { createFetch } from '@lockholm/base/net/fetch';
 import { commandRoute } from '@lockholm/base/net/outgoing';
 import { retry } from '@lockholm/base/scheduling/retry';
@@ -30,6 +30,7 @@ import {
   sealedHint,
   unreadyReason,
 } from '../../client/operator-client.ts';
+import { isSameServer } from '../../client/unnamed-folder.ts';
 import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -120,8 +121,15 @@ async function untilReady(options: Options, configured: string, namesServer: boo
       return await requireReady(options.data, deadline - performance.now());
     endpoint = url || configured;
     trusted = caFile;
-    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now()).catch((error) =>
-      isMisconfigured(error) ? reportAndThrow(error) : Promise.reject(error),
+    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now()).catch(
+      async (error) => {
+        // No profile names a CA for this URL. If the data folder's server has that URL, ask its socket.
+        if (caFile === undefined && isUntrusted(error)) {
+          const own = await requireReady(options.data, deadline - performance.now()).catch(() => undefined);
+          if (isSameServer(own, endpoint)) return;
+        }
+        return isMisconfigured(error) ? reportAndThrow(error) : Promise.reject(error);
+      },
     );
     return endpoint;
   };
