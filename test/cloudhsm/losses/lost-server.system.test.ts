@@ -18,8 +18,10 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { readRecoveryKey } from '../../../src/cli/hsm-client/recovery-key.ts';
 import { readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
@@ -111,7 +113,7 @@ test('nothing is created unless the recovery folder has a disk of its own, and i
   }
   disconnectDisk();
   await assertAsksForFolder(company, /not connected/);
-  // The API process restarts when its recovery folder appears, so these changes are made without a server.
+  // The API process restarts if it finds a partial recovery folder, so these changes are made without one.
   const whileStopped = async (change: () => void) => stop().then(change).then(start);
   const putCopy = () => cpSync(at('copy'), at('disk/safe'), { recursive: true });
   await whileStopped(putCopy);
@@ -160,10 +162,70 @@ test('by default the secrets go to the recovery folder, where the custody report
   assert.match(secrets, /^disk\/safe\//);
   assert.equal(secretsFiles().length, earlier.length + 1);
   assert.match(output, /that folder and the backup reveal every key.*separate copy/s);
+  assert.match(output, /needs credentials of this account.*administrator’s profile/s);
   assert.doesNotMatch(await problems(), /HsmSecretsNotCopied/);
   await run('lockholm key create papers --key-store vault', company);
   const report = await run('lockholm custody report alias/papers', company);
   assert.match(report.replace(/\s+/g, ' '), /an unlock code and a password, saved on the machine/i);
+});
+
+const exportIn = (output: string): string =>
+  /export AWS_SHARED_CREDENTIALS_FILE=.*/.exec(output)?.[0] ?? assert.fail(output);
+
+/** Restarts the server with the recovery folder in its safe, and returns what `status --check` prints. */
+async function reboot(): Promise<string> {
+  await stop();
+  disconnectDisk();
+  await start();
+  await waitFor('the problem', async () => (await problems()).includes('HsmsLocked'));
+  return run('lockholm status --check', home, 1);
+}
+
+const unlockIn = (status: string, file: string): string =>
+  printedCommand(status, `key-store unlock --region us-east-1 ${basename(file, '.txt')}`);
+
+async function assertKeyWorks(alias: string, env: Readonly<Record<string, string>> = company): Promise<void> {
+  const request = { KeyId: alias, NumberOfBytes: 32 };
+  assert.equal((await (await open(env)).call(kms, 'GenerateDataKey', request)).Plaintext?.length, 32);
+}
+
+test('after a reboot, a copy of the secrets and an administrator’s profile unlock the store', async (t) => {
+  cpSync(at(secrets), at('copy.txt'));
+  const status = await reboot();
+  t.after(connectDisk);
+  assert.match(status, /Without that disk, add --profile .* and --secrets /);
+  const { AWS_PROFILE: _, ...files } = company;
+  await run(`${unlockIn(status, secrets)} --profile company-administrator --secrets copy.txt`, files);
+  await assertKeyWorks('alias/papers');
+  rmSync(at('copy.txt'));
+});
+
+test('the recovery disk unlocks the store, restarts nothing, and counts in the custody report', async () => {
+  const data = at('machine/server/data');
+  const askThief = async () => {
+    const { Level, Steps } = await callOperator(data, 'AskCustody', {
+      Who: 'stolen-server',
+      Subject: 'option:customer-managed-key',
+    });
+    return { Level, isConnected: Steps.some((step) => step.startsWith('Take the recovery folder out')) };
+  };
+  const connected = await askThief();
+  const status = await reboot();
+  const { Started } = await callOperator(data, 'GetStatus', {});
+  assert.equal((await askThief()).isConnected, false);
+  connectDisk();
+  assert.deepEqual((await callOperator(data, 'GetStatus', {})).Sandbox?.Refused, []);
+  await run(`${exportIn(status)}\n${unlockIn(status, secrets)}`, home);
+  await assertKeyWorks('alias/papers');
+  assert.deepEqual(await askThief(), { ...connected, isConnected: true });
+  assert.equal((await callOperator(data, 'GetStatus', {})).Started, Started);
+  await run('lockholm key-store unlock old', company);
+});
+
+const waitAt = (url: string) => run('lockholm admin wait --timeout 10', { ...home, AWS_ENDPOINT_URL: url });
+
+test('`admin wait` needs no CA for the server on this machine, however its URL is spelt', async () => {
+  await waitAt(`https://localhost:${port}/`);
 });
 
 test('a secrets file that is missing from the connected recovery folder fails the checks', async () => {
@@ -222,6 +284,7 @@ test('a tenant’s HSM host uses its own recovery folder, and its doctor reports
 });
 
 test('the recovery folder and the backup alone bring back an object, with the printed commands', async () => {
+  await run('lockholm key create older --key-store old', company);
   const api = await open();
   await api.s3({ method: 'PUT', bucket: 'papers' });
   const headers = {
@@ -236,11 +299,15 @@ test('the recovery folder and the backup alone bring back an object, with the pr
   const restored = await run('lockholm init --folder machine/server --restore disk/safe', home);
   await start();
   const promoted = await run(printedCommand(restored, 'backup promote'), home);
-  const exported = /export AWS_SHARED_CREDENTIALS_FILE=\S+/.exec(promoted)?.[0] ?? assert.fail(promoted);
-  await run(`${exported}\n${printedCommand(promoted, at(secrets))}`, home);
-  const reader = await open({ ...company, AWS_SHARED_CREDENTIALS_FILE: at('disk/safe/credentials') });
+  // A restored data folder has no profile that names the CA.
+  await waitAt(`https://127.0.0.1:${port}`);
+  await run(`${exportIn(promoted)}\n${printedCommand(promoted, at(secrets))}`, home);
+  const owner = { ...company, AWS_SHARED_CREDENTIALS_FILE: at('disk/safe/credentials') };
+  const reader = await open(owner);
   assert.equal(String((await reader.s3({ method: 'GET', bucket: 'papers', key: 'plan' })).body), 'the plan');
   assert.equal(existsSync(at('machine/home/lockholm-secrets')), false);
-  // A command that does not name the file, such as the one in `lockholm status`, finds it too.
-  await run(`${exported}\nlockholm key-store unlock old --profile company`, home);
+  // The commands in `lockholm status` work as well as those of the promotion.
+  const status = await run('lockholm status --check', home, 1);
+  await run(`${exportIn(status)}\n${printedCommand(status, 'key-store unlock')}`, home);
+  await assertKeyWorks('alias/older', owner);
 });

@@ -79,8 +79,7 @@ test('after a reboot, the check fails until the printed command has unlocked the
   assert.match(check.stdout, /HsmsLocked/);
   await server.mount(safe, '/media/safe');
   await assert.rejects(run('aws s3 cp s3://papers/kept -'), /KMSInvalidStateException/);
-  // The API process restarts shortly after a disk is mounted, which can interrupt the command.
-  await server.waitFor(`${useCredentials}\n${printedCommand(check.stdout, 'key-store unlock')}`);
+  await server.run(`${exportIn(check.stdout)}\n${printedCommand(check.stdout, 'key-store unlock')}`);
   await assertHealthy();
 });
 

@@ -125,7 +125,8 @@ async function secretsText(
   const files = new Set([profile.unlockCodeFile, profile.passwordFile]);
   const advice = (await findServerKeeping(profile.unlockCodeFile, api, data))
     ? `That is the recovery folder. From now on, that folder and the backup reveal every key in these HSMs, so keep them apart.
-The folder belongs in a safe. Keep a separate copy of the file, for example in a password manager, to unlock the HSMs after reboots.`
+The folder belongs in a safe. Keep a separate copy of the file, for example in a password manager, to unlock the HSMs after reboots.
+Unlocking also needs credentials of this account. Without the folder, pass an administrator’s profile with --profile, and the copy with --secrets.`
     : `Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here, or disconnect their disk:
 commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
 Once they are off this machine, record that for lockholm doctor and the custody report:

@@ -25,7 +25,7 @@ import { readableSize } from '../../terminal/progress.ts';
 import { rotationLines } from '../admin/domain/progress.ts';
 import { checkpointLines } from '../audit/checkpoint.ts';
 import { clustersText, keyStoresText } from './hsms.ts';
-import { findRecoveryProblems, problemsText } from './problems.ts';
+import { findRecoveryProblems, problemsText, unlockText } from './problems.ts';
 
 const defineCommand = (program: Command) =>
   addServerOptions(
@@ -55,8 +55,9 @@ export function registerStatus(program: Command, settingsFor: (flags: Flags) => 
     });
     try {
       const flags = givenFlags(self);
-      const local = await findRecoveryProblems(status, settingsFor(flags), findSettingsFile(flags.config));
-      showStatus({ ...status, Problems: [...status.Problems, ...local] }, options);
+      const settings = settingsFor(flags);
+      const local = await findRecoveryProblems(status, settings, findSettingsFile(flags.config));
+      showStatus({ ...status, Problems: [...status.Problems, ...local] }, settings, options);
     } catch (error) {
       // A TypeError means that the server runs another version, whose status can lack any field.
       throw error instanceof TypeError ? otherVersion(status, error) : error;
@@ -64,13 +65,14 @@ export function registerStatus(program: Command, settingsFor: (flags: Flags) => 
   });
 }
 
-function showStatus(status: Status, { json, check, data }: Options): void {
+function showStatus(status: Status, settings: Settings, { json, check, data }: Options): void {
   if (json) printJson(status);
   else
     printFacts([
       ...(check ? [] : factsOf(status, data)),
       ['theft', ...theftText(status, data)],
       ['problems', ...problemsText(status)],
+      ['unlock', ...unlockText(status, settings)],
     ]);
   const isCritical = status.Problems.some(({ Level }) => Level !== 'warning');
   if (isCritical || status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;

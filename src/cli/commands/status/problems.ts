@@ -1,22 +1,27 @@
 /** Completes and formats the list of problems of `lockholm status`. */
 
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import type { Settings } from '@lockholm/settings/settings';
 import { findMissedRotation, findOutdatedCopies } from '../../doctor/recovery-copies.ts';
+import { rootProfileOf } from '../../setup/recovery-folder.ts';
+import { quoteForShell } from '../../terminal/output.ts';
 
 type Problem = Status['Problems'][number];
 
+/** With `--data`, the settings may be those of another server. */
+const isOfServer = ({ Seal, SealState }: Status, settings: Settings): boolean =>
+  settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
+
 /** Returns the problems of the recovery folder, which the server cannot see. */
 export async function findRecoveryProblems(
-  { Seal, SealState, HsmClusters }: Status,
+  status: Status,
   settings: Settings,
   settingsFile: string | undefined,
 ): Promise<readonly Problem[]> {
-  // With `--data`, the settings may be those of another server.
-  const isOfServer =
-    settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
-  if (!isOfServer) return [];
+  if (!isOfServer(status, settings)) return [];
+  const { SealState, HsmClusters } = status;
   const file = settingsFile && resolve(settingsFile);
   const missed = await findMissedRotation(settings, SealState.Generation);
   const findings = [...(missed ? [missed] : []), ...findOutdatedCopies(settings, file, HsmClusters)];
@@ -28,6 +33,29 @@ export async function findRecoveryProblems(
     Detail: `${Detail} Run: ${Command}`,
     Advice: 'Update the folder before you disconnect it.',
   }));
+}
+
+/**
+ * Says how to get the credentials for the command that unlocks the operator's own HSMs. A server with a
+ * recovery folder has none in its data folder.
+ */
+export function unlockText(status: Status, settings: Settings): readonly string[] {
+  const { recoveryFolder: folder, signInAccount } = settings;
+  const isLocked = status.Problems.some(({ Kind }) => Kind === 'HsmsLocked');
+  if (!isLocked || folder === null || !isOfServer(status, settings)) return [];
+  const owners = new Set(status.HsmClusters.map(({ AccountId }) => AccountId));
+  const accounts = [...owners].filter((id) => id === FIRST_ACCOUNT || id === signInAccount);
+  if (accounts.length === 0) return [];
+  const file = quoteForShell(join(folder, 'credentials'));
+  return [
+    'The command needs credentials of the account, and the secrets file of the HSMs.',
+    'Connect the disk of the recovery folder, and run this first:',
+    ...accounts.map(
+      (id) =>
+        `  export AWS_SHARED_CREDENTIALS_FILE=${file} AWS_PROFILE=${rootProfileOf(id)}  # account ${id}`,
+    ),
+    'Without that disk, add --profile with an administrator’s profile, and --secrets with your copy of the file.',
+  ];
 }
 
 const nameOf = ({ Kind, Alert }: Problem): string => (Alert === Kind ? Kind : `${Alert}/${Kind}`);
