@@ -6,6 +6,7 @@ import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { lockholmVersion } from '../../src/base/files/version.ts';
 import { requireNode } from '../../src/cli/program/program.ts';
+import { unusedAuthorityPath } from '../../src/operator/tls/authority-files.ts';
 import { schedule } from '../../src/platform/jobs/job-runner.ts';
 import type { OperatorOutput } from '../../src/platform/service/operator/api.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -153,6 +154,8 @@ test('the data folder comes from a flag, a variable or the settings file', async
 });
 
 test('creating an account shows its access key once, in the format of AWS clients', async () => {
+  // A real server writes this file with its own profile.
+  writeFileSync(unusedAuthorityPath(operator.data), '');
   const { stdout, code } = await run('account', 'create', '--name', 'Treasury', '--id', '222233334444');
   assert.equal(code, 0);
   assert.match(

@@ -353,7 +353,7 @@ test('imported keys and keys in a key store protect volumes, until their materia
     assert.equal(code, 0, stderr);
   };
   await command('key', 'import', 'imported', site.path('material'));
-  await command('key-store', 'create', 'vault');
+  await command('key-store', 'create', 'vault', '--secrets', site.path('secrets'));
   await command('key', 'create', 'stored', '--key-store', 'vault');
   const withdrawals = {
     'alias/imported': (KeyId: string) => site.kms('DeleteImportedKeyMaterial', { KeyId }),

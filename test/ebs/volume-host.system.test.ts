@@ -87,6 +87,7 @@ function clientOf(node: TestServer) {
     ebs: ebsClient(s3Caller(reachable)),
     leads: async () => (await status()).Nodes?.find(({ IsThis }) => IsThis)?.State === 'leader',
     problems: async () => JSON.stringify((await status()).Problems),
+    notices: async () => JSON.stringify((await status()).Notices),
     newVolume: async (input = {}) =>
       element(
         await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, ...input }),
@@ -245,9 +246,7 @@ test('after a restart of the host attachments come back, unless their key is dis
   await follower.call('kms:DisableKey', { KeyId: KmsKeyId });
   await host.stop('SIGKILL');
   host = await startHost('host', address);
-  await waitFor('the problem of the disabled key', async () =>
-    (await follower.problems()).includes(disabled),
-  );
+  await waitFor('the notice of the disabled key', async () => (await follower.notices()).includes(disabled));
   await waitFor('the volume to be healthy', async () => (await follower.health(volume)) === 'passed');
   assert.equal(await follower.health(disabled), 'failed');
   using client = await NbdClient.open(await follower.connection(volume), volume);

@@ -59,6 +59,13 @@ let mounted = await site.attach(existing);
 const connection = async () =>
   JSON.parse(succeeded(await call('lockholm:GetVolumeConnection', { VolumeId: existing })));
 
+/** Connects to the existing volume again, with the connection key of the current access key. */
+async function reconnect(): Promise<void> {
+  mounted[Symbol.dispose]();
+  const { Identity: identity, PreSharedKey, Port: port } = await connection();
+  mounted = await NbdClient.open({ port, identity, psk: Buffer.from(PreSharedKey, 'hex') }, existing);
+}
+
 interface Written {
   readonly kind: string;
   readonly text: string;
@@ -160,8 +167,7 @@ test('the rotation ends sessions and connection keys, and renews the default key
     /what remains.*lockholm custody report/,
   );
   await Promise.all([listening.closed, mounted.closed]);
-  const { Identity: identity, PreSharedKey } = await connection();
-  mounted = await NbdClient.open({ port: Port, identity, psk: Buffer.from(PreSharedKey, 'hex') }, existing);
+  await reconnect();
 
   const { files, live, api } = await attackAndAsk();
   assert.deepEqual([files, live, api], [['customer-key', 'existing-volume'], [], ['stolen access key']]);
@@ -256,9 +262,12 @@ test('the printed steps empty the list, and until then the thief reads nothing t
   await shell(move?.steps[0]?.replace('DATA_FOLDER', data).replace('REMOVABLE_DISK', '.') ?? assert.fail());
   assert.deepEqual(secure, { account: FIRST_ACCOUNT, steps: ['lockholm account secure'] });
   const review = await shell('lockholm account secure --yes', 3);
+  // That deleted the access key, and so ends its connection key.
+  await reconnect();
   assert.deepEqual((await attackAndAsk()).api, ['its own account']);
   for (const { steps } of stepsIn(review)) await follow(steps);
   assert.match(await shell('lockholm account secure --yes'), /The account is secured/);
+  await reconnect();
   assert.ok(!existsSync(path('data/credentials')));
 
   for (;;) {
