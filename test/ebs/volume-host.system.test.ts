@@ -87,7 +87,7 @@ function clientOf(node: TestServer) {
     ebs: ebsClient(s3Caller(reachable)),
     leads: async () => (await status()).Nodes?.find(({ IsThis }) => IsThis)?.State === 'leader',
     problems: async () => JSON.stringify((await status()).Problems),
-    notices: async () => JSON.stringify((await status()).Notices),
+    notices: async () => JSON.stringify((await status()).Notices ?? []),
     newVolume: async (input = {}) =>
       element(
         await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, ...input }),
