@@ -183,6 +183,7 @@ export const dataFolderFiles: Files = [
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
   [/^spill-[0-9a-f-]{36}$/, noSecret],
+  [/^trust-nothing\.pem$/, noSecret],
   [/^(?:api-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [
     /^(?:VERSION|node|ca-choice|recovery-mode|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/,
