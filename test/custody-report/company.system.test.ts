@@ -144,7 +144,10 @@ test('with an identity provider or a machine from the US, that government gets "
   await custody('declare', '--issuer', `${issuer}=Acme ID`, '--jurisdiction', `${issuer}=US`);
   const { Answer, Because } = await ask('US government');
   assert.equal(Answer, 'Yes, until revoked');
-  assert.match(Because, /can order Acme ID to sign in as an administrator of account \d+, and read it\.$/);
+  assert.match(
+    Because,
+    /can order Acme ID to sign in as role\/administrators in account \d+, and read it\.$/,
+  );
   assert.equal((await ask('external-principals')).Answer, 'No');
   await custody('declare', '--provider', 'Acme Hosting', '--provider-jurisdiction', 'US');
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');

@@ -85,8 +85,10 @@ test('no signed part of a URL can be changed or added', async () => {
   assert.equal(await outcome(url, { method: 'DELETE' }), MISMATCH);
   const headers = { 'x-amz-copy-source': KEY };
   assert.equal(await outcome(presign('/bucket/b', { method: 'PUT' }), { method: 'PUT', headers }), MISMATCH);
-  // A checksum in the query would not be compared with the body.
-  assert.equal(await put('/bucket/b', { 'x-amz-checksum-crc32': 'jNwWgw==' }), MISMATCH);
+  // A checksum in the query is signed, and is compared with the body.
+  assert.equal(await put('/bucket/b', { 'x-amz-checksum-crc32': 'jNwWgw==' }), 'BadDigest');
+  const unsigned = `${presign('/bucket/b', { method: 'PUT' })}&x-amz-checksum-crc32=jNwWgw%3D%3D`;
+  assert.equal(await outcome(unsigned, { method: 'PUT' }), MISMATCH);
 });
 
 test('unsigned parameters cannot select or change an operation', async () => {
