@@ -134,9 +134,10 @@ const isCustodian = ({ party, kind }: Pick<FactOf<'party'>, 'party' | 'kind'>, m
 
 /**
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
- * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
- * exceptions can be compelled without the owner: a name with a jurisdiction of its own, and the unnamed
- * custodians or seal holders if their jurisdiction is foreign.
+ * is root on the machines. The exceptions can be compelled without the owner: a name with a jurisdiction of
+ * its own, and the unnamed custodians or seal holders if their jurisdiction is foreign. The holders of a
+ * hardware HSM's backups inherit no jurisdiction, so they count as the owner's people unless theirs is
+ * foreign.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -157,7 +158,7 @@ function runByOwner(
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
     (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
   const holders = plainBackupHolders(facts)
-    .filter((party) => !hasForeignJurisdiction(party) && !people.isSeparate(party))
+    .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const worksForOwner = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
