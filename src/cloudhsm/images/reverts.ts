@@ -41,7 +41,7 @@ export interface Findings {
   readonly isSuspected: boolean;
 }
 
-/** What this node has learnt about a cluster since its owner last accepted reverted HSMs. */
+/** The findings of this node about a cluster since its owner last accepted reverted HSMs. */
 interface History {
   readonly since: number;
   /** The highest count of each HSM. */

@@ -128,7 +128,7 @@ interface IndirectAccess {
   readonly gates: readonly Gate[];
   /** The paths of callers that are not in the graph of principals, by the caller's name. */
   readonly paths: readonly (readonly [string, Path])[];
-  /** What a caller that passes the resource's own gate needs of the keys. */
+  /** The KMS permissions that a caller needs in addition to those on the resource. */
   readonly keyPermissions?: KeyPermissions;
 }
 

@@ -11,7 +11,7 @@ const TYPED_OPERATOR = /^(?:For\w+:)?(?:Numeric|Date|Bool|Null)/;
 interface MisreadValue {
   readonly path: readonly (string | number)[];
   readonly written: string;
-  /** What the value became. It is undefined if the value is a name, such as that of an inline policy. */
+  /** The misread value. It is undefined if the value is a name, such as that of an inline policy. */
   readonly applied: string | undefined;
 }
 

@@ -60,7 +60,7 @@ export interface Gate {
   readonly keyPermissions?: KeyPermissions | undefined;
 }
 
-/** What a reader of a bucket or a disk needs of the keys that encrypt it: see key-permissions.ts. */
+/** The KMS permissions that a reader of a bucket or a disk needs: see key-permissions.ts. */
 export interface KeyPermissions {
   /** For each key, its own gate, and its gate for the calls that S3 or EC2 makes for the reader. */
   readonly gates: readonly { readonly direct: Gate; readonly viaService: Gate }[];
