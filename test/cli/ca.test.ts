@@ -1,4 +1,4 @@
-/** The messages of `lockholm admin ca`. test/backup/lost-files.system.test.ts tests its effects. */
+/** The messages of `lockholm admin ca`. The tests in test/backup/lost-files/ cover its effects. */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -1,4 +1,4 @@
-/** The advice for a lost key of the local CA. test/backup/lost-files.system.test.ts follows it. */
+/** The advice for a lost key of the local CA. The tests in test/backup/lost-files/ follow it. */
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { test } from 'node:test';

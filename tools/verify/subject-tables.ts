@@ -110,11 +110,13 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/backup/bucket': ['src/platform/bucket/'],
   'test/backup/continuous': [service('s3/content')],
   'test/backup/damaged-content': [service('s3/content')],
-  'test/backup/lost-files': [
+  'test/backup/lost-files/': [
     'src/keys/volume-host/',
     'src/operator/tls/',
     'src/cli/commands/recover/',
     'src/cli/commands/admin/ca',
+    'src/cli/commands/seal',
+    'src/cli/commands/serve',
   ],
   'test/backup/volume-host': ['src/keys/volume-host/'],
   'test/custody-report/': ['src/custody-rules/', 'src/policy/', 'src/operator/custody/'],

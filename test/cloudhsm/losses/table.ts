@@ -2,7 +2,7 @@
  * The table of HSM losses. Its rows cover every possible pair of a loss, a place, a backup and a key's age.
  */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { checkKeys, type Loss, losses, recover, takeSnapshot } from './losses.ts';
@@ -18,7 +18,7 @@ export const QUICK_ROWS: readonly Row[] = [
   ['the machine is reverted', 'a tenant’s host', 'continuous', 'newer'],
 ];
 
-export const OTHER_ROWS: readonly Row[] = [
+const OTHER_ROWS: readonly Row[] = [
   ['one HSM is altered', 'the server', 'daily', 'newer'],
   ['one HSM is altered', 'the operator’s host', 'continuous', 'older'],
   ['one HSM is altered', 'a tenant’s host', 'daily', 'newer'],
@@ -45,6 +45,22 @@ export const OTHER_ROWS: readonly Row[] = [
   ['the machine is destroyed', 'a tenant’s host', 'continuous', 'newer'],
   ['the machine is destroyed', 'a tenant’s host', 'daily', 'older'],
 ];
+
+/** The test file that runs the other rows of each place. */
+const FILES: Readonly<Record<Place, string>> = {
+  'the server': 'on-server.system.test.ts',
+  'the operator’s host': 'on-operator-host.system.test.ts',
+  'a tenant’s host': 'on-tenant-host.system.test.ts',
+};
+
+// If no file runs the rows of a place, every file that uses the table fails, including the one that CI runs.
+for (const [place, file] of Object.entries(FILES))
+  assert.ok(
+    readFileSync(join(import.meta.dirname, file), 'utf8').includes(`\ntestOtherRows('${place}');`),
+    `${file} does not run the rows of ${place}`,
+  );
+
+export const testOtherRows = (place: Place): void => testLosses(OTHER_ROWS.filter((row) => row[1] === place));
 
 export function testLosses(rows: readonly Row[]): void {
   for (const [loss, place, backup, newest] of rows)

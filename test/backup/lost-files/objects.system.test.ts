@@ -1,0 +1,4 @@
+/** A lost or older folder of objects. */
+import { testRows } from './table.ts';
+
+testRows('objects');

@@ -1,0 +1,4 @@
+/** A lost or older folder of volumes, or of their captures. */
+import { testRows } from './table.ts';
+
+testRows('volumes');
