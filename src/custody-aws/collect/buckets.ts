@@ -8,15 +8,7 @@
  */
 
 import type { CallResult } from './calls.ts';
-import {
-  type Opening,
-  permitting,
-  policyOpenings,
-  restrictPublic,
-  toAccounts,
-  toEverybody,
-  toParty,
-} from './external-principals.ts';
+import { policyOpenings, restrictPublic } from './external-principals.ts';
 import {
   byType,
   defineKind,
@@ -25,6 +17,7 @@ import {
   keyOr,
   type NamedResource,
 } from './kind.ts';
+import { type Opening, permitting, toAccounts, toEverybody, toParty } from './openings.ts';
 import { ALLOW_ALL, equalTo, oneOf, type Rule } from './permissions.ts';
 import type { Scope } from './scope.ts';
 

@@ -4,9 +4,9 @@
  * a link in common are assumed to share a data key. kind.ts runs these definitions.
  */
 
-import { bySharing } from './external-principals.ts';
 import { arnOf, defineKind, type ExamineKind, keyIf } from './kind.ts';
 import { isUnderKeyOfAws } from './named-keys.ts';
+import { bySharing } from './openings.ts';
 
 /** The volume ID that EC2 reports for every copied snapshot. */
 const NO_VOLUME = 'vol-ffffffff';

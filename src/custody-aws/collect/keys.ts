@@ -7,7 +7,8 @@
 import type { KeyState, OriginType } from '@lockholm/base/aws/shapes/kms';
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
-import { type Opening, permitting, policyOpenings, toAccounts } from './external-principals.ts';
+import { policyOpenings } from './external-principals.ts';
+import { type Opening, permitting, toAccounts } from './openings.ts';
 import { ALLOW_ALL, equalTo, oneOf, type Rule } from './permissions.ts';
 import { PROBE } from './recording.ts';
 import type { Scope } from './scope.ts';

@@ -5,9 +5,9 @@
  * `Scope` makes calls in one Region, and records anything that could not be examined as a "gap".
  */
 
-import type { Opening } from './external-principals.ts';
 import type { Access } from './keys.ts';
 import type { KindName } from './lifetimes.ts';
+import type { Opening } from './openings.ts';
 import type { Scope } from './scope.ts';
 
 /**

@@ -12,8 +12,9 @@
  */
 import { backupKinds } from './backup.ts';
 import { ebsKinds } from './ebs.ts';
-import { type Opening, policyOpenings } from './external-principals.ts';
+import { policyOpenings } from './external-principals.ts';
 import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type NamedResource } from './kind.ts';
+import type { Opening } from './openings.ts';
 import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
 import { secretKind } from './secrets.ts';

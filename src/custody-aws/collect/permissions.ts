@@ -39,18 +39,20 @@ export const equalTo = (key: string, value: string): Condition => ({
 });
 
 /**
- * The rules that apply to one external principal. They are computed only for a comparison. They are never
- * part of the report's JSON, because the values of conditions can be secrets, such as an external id.
+ * The rules that apply to external principals. They are computed only for a comparison. They are never part
+ * of the report's JSON, because the values of conditions can be secrets, such as an external id.
+ *
+ * If the rules concern several principals, `Selector` lists the arguments that select among them.
  */
-export class Permissions {
-  readonly #read: () => readonly Rule[];
+export class Permissions<Selector extends readonly unknown[] = []> {
+  readonly #read: (...selector: Selector) => readonly Rule[];
 
-  constructor(read: () => readonly Rule[]) {
+  constructor(read: (...selector: Selector) => readonly Rule[]) {
     this.#read = read;
   }
 
-  rules(): readonly Rule[] {
-    return this.#read();
+  rules(...selector: Selector): readonly Rule[] {
+    return this.#read(...selector);
   }
 
   toJSON(): undefined {

@@ -3,7 +3,6 @@
  * finds who they are shared with. kind.ts runs these definitions.
  */
 
-import { bySharing, type Opening } from './external-principals.ts';
 import {
   arnOf,
   byType,
@@ -15,6 +14,7 @@ import {
   type NamedResource,
 } from './kind.ts';
 import { isUnderKeyOfAws } from './named-keys.ts';
+import { bySharing, type Opening } from './openings.ts';
 import type { Scope } from './scope.ts';
 
 interface RdsStorage {

@@ -136,7 +136,7 @@ function explainWorsening(was: AwsFinding, now: AwsFinding, at: string): string 
   const cause = now.causes.find((each) => !was.causes.includes(each));
   if (cause) return `It is new that it ${cause}.`;
   for (const each of now.causes) {
-    const rulesIn = ({ permissions }: AwsFinding) => permissions?.rulesOf(each) ?? [];
+    const rulesIn = ({ permissions }: AwsFinding) => permissions?.rules(each) ?? [];
     const widening = explainWidening(rulesIn(was), rulesIn(now), at);
     if (widening) return `Where it ${each}, ${widening}.`;
   }

@@ -3,10 +3,10 @@
  * cross-account access, and data whose key is about to become unusable.
  */
 import type { Topic } from '../collect/calls.ts';
-import type { Opening } from '../collect/external-principals.ts';
 import type { Access, KeyRisk } from '../collect/keys.ts';
 import type { KindName } from '../collect/lifetimes.ts';
-import type { Rule } from '../collect/permissions.ts';
+import type { Opening } from '../collect/openings.ts';
+import { Permissions } from '../collect/permissions.ts';
 import type { AccountSurvey, AwsRole } from '../collect/survey.ts';
 import { hsmExportFinder } from './hsm-export.ts';
 import type { AwsInventory, EvaluatedKey, EvaluatedResource } from './inventory.ts';
@@ -74,23 +74,6 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   },
 };
 
-/** The rules of a finding's openings. Like `Permissions`, they are left out of JSON. */
-class PermissionsByCause {
-  readonly #openings: readonly Opening[];
-
-  constructor(openings: readonly Opening[]) {
-    this.#openings = openings;
-  }
-
-  rulesOf(cause: string): readonly Rule[] {
-    return this.#openings.flatMap((each) => (describe(each) === cause && each.permissions?.rules()) || []);
-  }
-
-  toJSON(): undefined {
-    return undefined;
-  }
-}
-
 export interface AwsFinding {
   readonly kind: FindingKind;
   /** The ARN of the key, resource, role or backup. */
@@ -104,7 +87,7 @@ export interface AwsFinding {
    */
   readonly causes: readonly string[];
   /** For a finding about access, what each cause permits. It is not part of the report's JSON. */
-  readonly permissions?: PermissionsByCause;
+  readonly permissions?: Permissions<[cause: string]>;
   /**
    * Whether the finding may turn out to be harmless. Such findings are listed after the others of their kind.
    */
@@ -277,7 +260,9 @@ function ofAccess(
       text: `${name} ${first}.`,
       evidence: others.map((text) => `It ${text}.`),
       causes,
-      permissions: new PermissionsByCause(openings),
+      permissions: new Permissions((cause: string) =>
+        openings.flatMap((each) => (describe(each) === cause && each.permissions?.rules()) || []),
+      ),
       data,
       isDoubtful,
     };
