@@ -42,6 +42,14 @@ type RetentionSettings = Pick<Settings, (typeof RETENTIONS)[number]>;
 /** Retention periods in days, by their names in the configuration file. */
 export type RetentionPeriods = Readonly<Record<string, number>>;
 
+/** The longest value that each retention period can have. */
+export const LONGEST_PERIODS: RetentionPeriods = {
+  'audit-retention-days': 0,
+  'objects-grace-days': 3_650,
+  'abandoned-upload-days': 0,
+  'backup-days': 3_650,
+};
+
 export const isRetention = ({ name }: SavedSetting): boolean => RETENTIONS.some((each) => each === name);
 
 /** Whether `days` is longer than `other`, as the retention period with this name in the configuration file. */

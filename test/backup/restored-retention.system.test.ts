@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
+import { databasePath } from '../../src/base/files/data-files.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startPostgres } from '../support/postgres.ts';
@@ -56,6 +58,34 @@ test('a restored server is promoted only with the retention periods of its backu
 
   // After the promotion, the operator may shorten a period.
   server = await startServer({ data: path('new'), args: [...places, '--backup-days', '1'] });
+  await run(promote);
+});
+
+test('if the saved settings are damaged, a restored server is promoted only with the longest periods', async (t) => {
+  const folder = await temporaryFolder();
+  const path = (name: string): string => join(folder.path, name);
+  await run(['backup', 'init', path('backup')]);
+  const places = ['--backup', path('backup'), '--seal', path('seal')];
+  let server = await startServer({ data: path('old'), args: [...places, '--backup-days', '90'] });
+  t.after(() => server.stop().then(folder.remove));
+  await server.stop();
+  const data = ['--data', path('new')];
+  await run(['backup', 'restore', path('backup'), '--seal', path('seal'), ...data]);
+  {
+    using database = new DatabaseSync(databasePath(path('new')));
+    database.exec("UPDATE row SET mac = zeroblob(33) WHERE tbl = 'setting' AND id = 'saved-settings'");
+  }
+
+  const promote = ['backup', 'promote', '--up-to-date', ...data];
+  server = await startServer({ data: path('new'), args: places });
+  const printed = await run(promote, 1);
+  const [, periods = ''] = /damaged.* Set (.*) in its configuration/.exec(printed) ?? assert.fail(printed);
+  assert.match(periods, /backup-days=3650/);
+  await server.stop();
+  server = await startServer({
+    data: path('new'),
+    args: [...places, ...periods.split(' ').map((each) => `--${each}`)],
+  });
   await run(promote);
 });
 

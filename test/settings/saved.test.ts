@@ -1,7 +1,7 @@
 /** Which saved retention periods a restore must keep. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findLongerPeriods } from '../../src/settings/saved.ts';
+import { findLongerPeriods, isRetention, LONGEST_PERIODS, savedSettings } from '../../src/settings/saved.ts';
 
 const own = { auditRetentionDays: 30, objectsGraceDays: 30, abandonedUploadDays: 7, backupDays: 7 };
 
@@ -17,4 +17,12 @@ test('0 is the longest period for the audit log and uploads, but the shortest fo
 test('invalid values and other settings are ignored', () => {
   const saved = { 'backup-days': 1e9, 'objects-grace-days': 'x', 'key-quota': 99 };
   assert.deepEqual(findLongerPeriods(saved, own), {});
+});
+
+test('the longest periods are valid, and no longer ones are', () => {
+  assert.deepEqual(findLongerPeriods(LONGEST_PERIODS, own), LONGEST_PERIODS);
+  for (const { key, parse } of savedSettings.filter(isRetention)) {
+    const days = LONGEST_PERIODS[key] ?? assert.fail(key);
+    if (days > 0) assert.throws(() => parse(days + 1, '/'), key);
+  }
 });

@@ -161,7 +161,7 @@ const notRestored = () => validationError('This server was not restored, so ther
  * Throws if the server would erase anything sooner than the original one did. Erasure begins with the
  * promotion and is permanent, and the settings may be an outdated copy, or the defaults.
  */
-function checkRetention({ retention }: RestoreRecord, { live }: BackupParts): void {
+function checkRetention({ retention, isRetentionUnknown }: RestoreRecord, { live }: BackupParts): void {
   if (retention === undefined) return;
   // The saved periods are the given ones. If the custodians have approved another period, that is in force.
   const longer = findLongerPeriods(findLongerPeriods(retention, live.given), live.current);
@@ -169,9 +169,11 @@ function checkRetention({ retention }: RestoreRecord, { live }: BackupParts): vo
   // A restart does not change a cluster's shared settings.
   const inCluster =
     live.current.store === null ? '' : ' Then run lockholm admin reload on this node, and restart all nodes.';
+  const reason = isRetentionUnknown
+    ? 'The saved retention periods of the original server are damaged, so this server might erase older recovery points or data.'
+    : 'This server has shorter retention periods than the original one, so it would erase older recovery points or data.';
   throw validationError(
-    'This server has shorter retention periods than the original one, so it would erase older recovery points or data. ' +
-      `Set ${formatAssignments(longer)} in its configuration, and restart it.${inCluster} After that, run this command again. You can shorten the periods after the promotion.`,
+    `${reason} Set ${formatAssignments(longer)} in its configuration, and restart it.${inCluster} After that, run this command again. You can shorten the periods after the promotion.`,
   );
 }
 

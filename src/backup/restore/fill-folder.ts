@@ -36,6 +36,7 @@ import { collectRequiredContent, restoreContent } from './content.ts';
 import { type CopyFile, withDownloads } from './downloads.ts';
 import { findLaterSuspensions } from './later-calls.ts';
 import { readLaterRows } from './later-rows.ts';
+import { findLaterSettings, type LaterSettings } from './later-settings.ts';
 import { predatesTheft } from './later-theft.ts';
 import type { RestoreOptions, RestoreResult } from './options.ts';
 import type { PendingRestore } from './pending-restore.ts';
@@ -257,6 +258,7 @@ async function nameLeftImages(folder: string, { clusters, staleClusters, isOnDem
 interface LaterHistory {
   /** The archives that authenticate the list of calls that the restore undoes. */
   readonly archives: readonly ArchiveProof[];
+  readonly settings: LaterSettings | undefined;
   /** Whether a theft was reported that the restored rows do not record. */
   readonly isBeforeTheft: boolean;
   /** Whether the restored state is the server's last one. If not, the restore is a rollback. */
@@ -278,7 +280,10 @@ async function examineLaterHistory({
   const isBeforeTheft = !selection && !isStolen && (await predatesTheft(repository, files.folder, options));
   const isNewest =
     at === undefined && !isCopy && !isBeforeTheft && !point.isOnDemand && plan.damage.length === 0;
-  return { archives, isBeforeTheft, isNewest };
+  // No saved setting is trusted after a theft.
+  const needsSettings = options.needsLaterSettings && at !== undefined && !isStolen && !isBeforeTheft;
+  const settings = needsSettings ? await findLaterSettings(repository, point) : undefined;
+  return { archives, settings, isBeforeTheft, isNewest };
 }
 
 interface StepResults {
@@ -296,6 +301,7 @@ async function describePendingRestore(
   { rows, volumes, hsms, history }: StepResults,
 ): Promise<PendingRestore> {
   const usedArchives = [plan.snapshot, plan.target, ...rows.repairSources, ...history.archives];
+  if (history.settings) usedArchives.push(history.settings.archive);
   const pending: PendingRestoreDraft = {
     format: 2,
     id: randomUUID(),
@@ -315,6 +321,7 @@ async function describePendingRestore(
   if (options.keepsRetention) pending.keepsRetention = true;
   if (history.isBeforeTheft) pending.predatesTheft = true;
   if (history.archives.length > 0) pending.laterSuspensions = await findLaterSuspensions(files.folder);
+  if (history.settings) pending.laterSettings = restoreProof(history.settings.row);
   if (options.database) pending.store = 'filled';
   if (volumeHost && volumes) pending.volumeHost = { id: volumeHost.id, images: volumes.images };
   if (point.seal !== undefined) pending.seal = point.seal;

@@ -27,7 +27,7 @@ import { recipientAt, recipientTable } from '@lockholm/platform/service/custodia
 import type { EventParts } from '@lockholm/platform/service/server-event';
 import { commitWithEvent, encodeServerEvent } from '@lockholm/platform/service/server-event';
 import { markStolen } from '@lockholm/seal-rotation/renewal';
-import { pickRetentionPeriods } from '@lockholm/settings/saved';
+import { LONGEST_PERIODS, pickRetentionPeriods } from '@lockholm/settings/saved';
 import { SAVED_SETTINGS_ROW, savedSettingsTable } from '@lockholm/settings/saved-row';
 import { copyPlace, copyRecordTable, copyRowId } from '../last-copies/records.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
@@ -158,10 +158,15 @@ async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<
   }
 }
 
-/** Returns the retention periods to keep. Later in this start, the server overwrites the saved settings. */
+/**
+ * Returns the retention periods to keep. Later in this start, the server overwrites the saved settings. If
+ * their row is damaged, any period but the longest might erase what the original server kept.
+ */
 async function readRetention({ keepsRetention }: PendingRestore, rows: Rows) {
   if (!keepsRetention) return {};
   const saved = await getPastDamage(rows, savedSettingsTable, SAVED_SETTINGS_ROW);
+  if (saved !== undefined && isDamaged(saved))
+    return { retention: LONGEST_PERIODS, isRetentionUnknown: true as const };
   return { retention: pickRetentionPeriods(saved?.value ?? {}) };
 }
 

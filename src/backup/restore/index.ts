@@ -22,4 +22,10 @@ export { acceptRolledBackData } from '../stored-recovery-mode.ts';
 
 export type { LaterCall, LaterCallsEnd } from './later-calls.ts';
 export { partialFolder } from './partial-folder.ts';
-export { lastCopiesOf, type PendingRestore, readPendingRestore, verifyRestored } from './pending-restore.ts';
+export {
+  lastCopiesOf,
+  type PendingRestore,
+  readPendingRestore,
+  rowOfProof,
+  verifyRestored,
+} from './pending-restore.ts';

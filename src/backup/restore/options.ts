@@ -65,6 +65,8 @@ export interface RestoreOptions {
   readonly isStolen?: boolean;
   /** See `PendingRestore.keepsRetention`. */
   readonly keepsRetention?: true;
+  /** Makes a rollback look for `PendingRestore.laterSettings`. */
+  readonly needsLaterSettings?: boolean;
   /**
    * When the latest theft that the operator's files show was reported, in milliseconds since the epoch. The
    * backup may have no record of it.

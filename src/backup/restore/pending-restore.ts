@@ -46,6 +46,11 @@ export interface PendingRestore {
    * time. It is absent if the later calls are unknown.
    */
   readonly laterSuspensions?: Readonly<Record<string, number>>;
+  /**
+   * The newest row of saved settings in the repository, if a rollback by `init --restore` has found one after
+   * the restored time. It has the form of a proof, but only that command verifies and uses it.
+   */
+  readonly laterSettings?: PendingRestore['proofs'][number];
   /** The generation of the seal that can decrypt the data. It is absent if the seal was never rotated. */
   readonly seal?: number;
   /**
@@ -104,6 +109,12 @@ export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
   mac: Buffer.from(row.mac).toString('hex'),
 });
 
+export const rowOfProof = (proof: PendingRestore['proofs'][number]): Row => ({
+  ...proof,
+  content: Buffer.from(proof.content, 'hex'),
+  mac: Buffer.from(proof.mac, 'hex'),
+});
+
 /**
  * Reads the pending restore. Returns undefined unless this is the first start after a restore. Rejects with
  * BackupError `damaged`.
@@ -131,11 +142,7 @@ export async function verifyRestored(
   { proofs, path }: PendingRestore,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  const rows = proofs.map((row) => ({
-    ...row,
-    content: Buffer.from(row.content, 'hex'),
-    mac: Buffer.from(row.mac, 'hex'),
-  }));
+  const rows = proofs.map(rowOfProof);
   if (rows.length > 0 && (await authenticator.verify(rows)).includes(false))
     throw new BackupError(
       'damaged',

@@ -49,6 +49,8 @@ export interface RestoreRecord
   readonly unmarkedAccounts?: Readonly<Record<string, string>>;
   /** The original server's retention periods, if the promotion must refuse shorter ones. */
   readonly retention?: RetentionPeriods;
+  /** Set if the saved settings were damaged. `retention` then has the longest possible periods. */
+  readonly isRetentionUnknown?: true;
   readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
 }
 

@@ -238,6 +238,7 @@ export async function restoreData(
     isResumable: isBucketUrl(from),
     database: postgres?.database,
     needsNewest: at === undefined,
+    needsLaterSettings: true,
     // A repository in a bucket is encrypted, so opening it has already checked the seal.
     ...(!isEncrypted && { checkSeal: seal.checkPoint }),
     progress: (bytes: number) => line.show(`${readableSize(bytes)} read`),

@@ -3,12 +3,13 @@
  * configuration file from which `lockholm init --restore` starts:
  * docs/reference/backup.md#the-restored-settings.
  *
- * The saved values are read from the database that was restored, or that has survived. A new node needs them
- * as much as a restored server, because it prunes the backup by its own `backup-days` once it leads.
+ * The saved values are read from the database that was restored, or that has survived. After a rollback, they
+ * are the newest ones in the repository. A new node needs them as much as a restored server, because it
+ * prunes the backup by its own `backup-days` once it leads.
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { type PendingRestore, verifyRestored } from '@lockholm/backup/restore';
+import { type PendingRestore, rowOfProof, verifyRestored } from '@lockholm/backup/restore';
 import { messageOf } from '@lockholm/base/errors';
 import { assertDefined } from '@lockholm/base/ids';
 import { unpadded } from '@lockholm/base/text/printable';
@@ -23,6 +24,7 @@ import {
   findLongerPeriods,
   isLongerRetention,
   isRetention,
+  pickRetentionPeriods,
   type RetentionPeriods,
   type SavedSetting,
   type SavedValues,
@@ -60,12 +62,15 @@ export async function chooseSavedSettings(plan: RestorePlan, findShares: FindSha
   const isTaken = ({ row }: Difference): boolean =>
     isTrusted && !(row.key in plan.changes) && (!isOwnFile || (row.isShared && readable.store !== null));
   try {
-    const stored = await findRow(readable, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
+    const stored = pending?.laterSettings
+      ? rowOfProof(pending.laterSettings)
+      : await findRow(readable, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
     if (stored === undefined) {
       print(`The server has not saved its settings, as before release 0.10, so all come from ${config}.`);
       return plan;
     }
-    const differences = findDifferences(decodeRow<SavedValues>(stored).value, plan.settings);
+    const values = await withLongerRestoredPeriods(decodeRow<SavedValues>(stored).value, readable);
+    const differences = findDifferences(values, plan.settings);
     const taken = differences.filter((each) => isTaken(each) && !mayEraseEarly(each));
     if (taken.length > 0) await verify(stored, pending, readable, findShares);
     if (differences.length > 0) {
@@ -120,6 +125,16 @@ export async function showChangedProtections(settings: Settings): Promise<void> 
 export async function findLongerSavedPeriods(settings: Settings): Promise<RetentionPeriods> {
   // `showChangedProtections` reports a failure.
   return findLongerPeriods(await readSavedValues(settings).catch(() => ({})), settings);
+}
+
+/**
+ * Replaces each retention period by that of the restored database, if that is longer, because a rollback may
+ * be meant to undo what a shortened period has erased. A forged period only delays erasure.
+ */
+async function withLongerRestoredPeriods(values: SavedValues, settings: Settings): Promise<SavedValues> {
+  const restored = pickRetentionPeriods(await readSavedValues(settings).catch(() => ({})));
+  const longer = Object.entries(restored).filter(([key, days]) => isLongerRetention(key, days, values[key]));
+  return { ...values, ...Object.fromEntries(longer) };
 }
 
 async function readSavedValues(settings: Settings): Promise<SavedValues> {
