@@ -21,7 +21,12 @@ import { processesOf } from '../support/processes.ts';
 
 const Plaintext = Buffer.from('secret');
 
-export async function startSite(started: AsyncDisposableStack, count: number, hasRepository: boolean) {
+export async function startSite(
+  started: AsyncDisposableStack,
+  count: number,
+  hasRepository: boolean,
+  otherArgs: readonly string[] = [],
+) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-failover-'));
   started.defer(() => rmSync(folder, { recursive: true, force: true }));
   const startDatabase = async (place = {}) =>
@@ -41,7 +46,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
   const url = primary.url.replace(`:${primary.port}/`, `:${(proxy.address() as AddressInfo).port}/`);
   const repository = join(folder, 'repository');
   if (hasRepository) await initRepository(repository, 'repo');
-  const args = hasRepository ? ['--backup', repository] : [];
+  const args = [...(hasRepository ? ['--backup', repository] : []), ...otherArgs];
   // An API process that restarts must keep its port.
   const port = await reservePorts();
   const cluster = await startNodes(url, 1, { args, listen: `127.0.0.1:${port}` });
@@ -61,6 +66,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
     kmsAt,
     promote,
     nodes: cluster.nodes,
+    credentials: cluster.credentials,
     seal: cluster.seal,
     primary: () => primary,
     /** The arguments for another node on a database. */
