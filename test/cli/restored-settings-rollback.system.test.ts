@@ -1,7 +1,8 @@
-/** A rollback on a new machine undoes changes to the data, but not later changes to the settings. */
+/** A rollback on a new machine undoes later changes to the settings, except to the facts and to retention. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
+import { parse } from 'yaml';
 import { pendingRestorePath } from '../../src/base/files/data-files.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { at, configOf, declared, edit, flagsOf, lose, read, run, start } from './restored-settings-site.ts';
@@ -9,7 +10,7 @@ import { at, configOf, declared, edit, flagsOf, lose, read, run, start } from '.
 const config = `--config ${configOf('server')}`;
 let rollback = '';
 
-test('a rollback keeps later declarations and access settings, and the longest retention', async (t) => {
+test('a rollback keeps the newest declarations and the longest retention, and prints each later change', async (t) => {
   await run([
     ...'init --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0 --console-listen off'.split(' '),
     ...flagsOf({
@@ -20,10 +21,14 @@ test('a rollback keeps later declarations and access settings, and the longest r
     }),
   ]);
   edit('server', { 'trusted-proxies': '10.0.0.1', 'objects-grace-days': 60 });
+  await run(`custody declare --off-site-backup courier ${config}`);
   await (await start(t, 'server'))();
+  const earlier = read('server');
   rollback = `init --folder server --restore safe --at ${new Date().toISOString()}`;
 
-  edit('server', { 'trusted-proxies': '10.0.0.2', 'objects-grace-days': 1, 'backup-days': 90 });
+  const written = parse(fs.readFileSync(configOf('server'), 'utf8')).facts;
+  const kept = written.filter((fact: object) => !JSON.stringify(fact).includes('courier'));
+  edit('server', { 'trusted-proxies': '10.0.0.2', 'objects-grace-days': 1, 'backup-days': 90, facts: kept });
   const stop = await start(t, 'server');
   await run(`custody declare --off-site-backup archivist ${config}`);
   await run(`admin reload ${config}`);
@@ -33,10 +38,12 @@ test('a rollback keeps later declarations and access settings, and the longest r
 
   lose('server');
   fs.cpSync(at('safe'), at('original-safe'), { recursive: true });
-  await run(rollback);
+  const printed = await run(rollback);
   const { facts, trustedProxies, backupDays, objectsGraceDays } = read('server');
   assert.deepEqual(facts, lost.facts);
-  assert.deepEqual([trustedProxies, backupDays, objectsGraceDays], [lost.trustedProxies, 90, 60]);
+  assert.deepEqual([trustedProxies, backupDays, objectsGraceDays], [earlier.trustedProxies, 90, 60]);
+  assert.match(printed, /trusted-proxies: .*10\.0\.0\.1.* then, .*10\.0\.0\.2.* later/);
+  assert.match(printed, /facts: .*courier.* then, .*archivist.* later/);
 });
 
 test('later settings with a wrong MAC are written nowhere', async () => {

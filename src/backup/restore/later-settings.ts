@@ -1,6 +1,6 @@
 /**
- * Finds the newest saved settings (settings/saved.ts) for a rollback. Settings describe the present: if
- * someone got a copy of the backup after the restored time, the custody report must still count that copy.
+ * Finds the newest saved settings (settings/saved.ts) for a rollback. Declared facts describe the present:
+ * if someone got a copy of the backup after the restored time, the custody report must still count that copy.
  */
 
 import type { Row } from '@lockholm/platform/database/contract';
@@ -14,7 +14,13 @@ import {
   readRecords,
 } from '../repository/archive.ts';
 import { type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
-import { listNumbered, listRecoveryPoints, type Repository, snapshotName } from '../repository/repository.ts';
+import {
+  listNumbered,
+  listRecoveryPoints,
+  pointNumberOf,
+  type Repository,
+  snapshotName,
+} from '../repository/repository.ts';
 
 /** A state of the row, and the archive that has it. Neither is authenticated yet. */
 export interface LaterSettings {
@@ -34,7 +40,8 @@ export async function findLaterSettings(
   for (const name of (await listRecoveryPoints(repository, point.number + 1)).toReversed()) {
     const later = await openRecoveryPoint(repository, name).catch(ignoreDamage);
     if (later === undefined || isOutline(later) || later.summary.seal !== point.seal) continue;
-    const snapshot = snapshotName(later.summary);
+    // The summary may be forged. A snapshot's MAC covers its name, and so proves that it is a later one.
+    const snapshot = snapshotName({ number: pointNumberOf(name), id: later.summary.id });
     for (const each of snapshots.has(snapshot) ? [name, snapshot] : [name]) {
       const found = await readSettings(repository, each).catch(ignoreDamage);
       if (found?.archive.summary.repository === point.repository) return found;

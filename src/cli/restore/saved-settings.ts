@@ -3,9 +3,8 @@
  * configuration file from which `lockholm init --restore` starts:
  * docs/reference/backup.md#the-restored-settings.
  *
- * The saved values are read from the database that was restored, or that has survived. After a rollback, they
- * are the newest ones in the repository. A new node needs them as much as a restored server, because it
- * prunes the backup by its own `backup-days` once it leads.
+ * The saved values are read from the database that was restored, or that has survived. A new node needs them
+ * as much as a restored server, because it prunes the backup by its own `backup-days` once it leads.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -62,17 +61,18 @@ export async function chooseSavedSettings(plan: RestorePlan, findShares: FindSha
   const isTaken = ({ row }: Difference): boolean =>
     isTrusted && !(row.key in plan.changes) && (!isOwnFile || (row.isShared && readable.store !== null));
   try {
-    const stored = pending?.laterSettings
-      ? rowOfProof(pending.laterSettings)
-      : await findRow(readable, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
-    if (stored === undefined) {
+    const restored = await findRow(readable, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
+    const later = pending?.laterSettings && rowOfProof(pending.laterSettings);
+    const stored = [restored, later].filter((row) => row !== undefined);
+    if (stored.length === 0) {
       print(`The server has not saved its settings, as before release 0.10, so all come from ${config}.`);
       return plan;
     }
-    const values = await withLongerRestoredPeriods(decodeRow<SavedValues>(stored).value, readable);
+    const values = afterRollback(valuesOf(restored), valuesOf(later));
     const differences = findDifferences(values, plan.settings);
     const taken = differences.filter((each) => isTaken(each) && !mayEraseEarly(each));
     if (taken.length > 0) await verify(stored, pending, readable, findShares);
+    if (!isOwnFile) printLaterChanges(valuesOf(restored), valuesOf(later));
     if (differences.length > 0) {
       print(
         isTrusted ? 'These settings differ:' : 'These settings differ, and the backup’s are not trusted:',
@@ -128,19 +128,33 @@ export async function findLongerSavedPeriods(settings: Settings): Promise<Retent
 }
 
 /**
- * Replaces each retention period by that of the restored database, if that is longer, because a rollback may
- * be meant to undo what a shortened period has erased. A forged period only delays erasure.
+ * Returns the values of the restored time, with the later facts and any longer retention period. A rollback
+ * undoes all other changes, because it may be meant to undo an intruder's.
  */
-async function withLongerRestoredPeriods(values: SavedValues, settings: Settings): Promise<SavedValues> {
-  const restored = pickRetentionPeriods(await readSavedValues(settings).catch(() => ({})));
-  const longer = Object.entries(restored).filter(([key, days]) => isLongerRetention(key, days, values[key]));
-  return { ...values, ...Object.fromEntries(longer) };
+function afterRollback(restored: SavedValues, later: SavedValues): SavedValues {
+  const longer = Object.entries(pickRetentionPeriods(later)).filter(
+    ([key, days]) => !(key in restored) || isLongerRetention(key, days, restored[key]),
+  );
+  return { ...restored, ...Object.fromEntries(longer), ...('facts' in later && { facts: later.facts }) };
 }
 
-async function readSavedValues(settings: Settings): Promise<SavedValues> {
-  const stored = await findRow(settings, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
-  return stored ? decodeRow<SavedValues>(stored).value : {};
+function printLaterChanges(restored: SavedValues, later: SavedValues): void {
+  const changed = savedSettings.filter(
+    ({ key }) => key in restored && key in later && !isDeepStrictEqual(restored[key], later[key]),
+  );
+  if (changed.length === 0) return;
+  print('These settings changed after the restored time:');
+  for (const { key } of changed) {
+    const [before, after] = [restored[key], later[key]];
+    print(`  ${key}: ${describeValue(before, after)} then, ${describeValue(after, before)} later`);
+  }
+  print('The later facts and longer retention periods are kept. All other changes are undone.');
 }
+
+const valuesOf = (row: Row | undefined): SavedValues => (row ? decodeRow<SavedValues>(row).value : {});
+
+const readSavedValues = async (settings: Settings): Promise<SavedValues> =>
+  valuesOf(await findRow(settings, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW }));
 
 const findRow = async (
   settings: Settings,
@@ -172,11 +186,11 @@ function parseSaved({ key, parse }: SavedSetting, value: unknown): unknown {
 }
 
 /**
- * Rejects unless the row is authentic. After a restore, the archives must be authentic too. An earlier state
- * of the row also has a valid MAC, so an attacker who can write to the repository could substitute it.
+ * Rejects unless the rows are authentic. After a restore, the archives must be authentic too. An earlier state
+ * of a row also has a valid MAC, so an attacker who can write to the repository could substitute it.
  */
 async function verify(
-  row: Row,
+  rows: readonly Row[],
   pending: PendingRestore | undefined,
   settings: Settings,
   findShares: FindShares,
@@ -187,8 +201,7 @@ async function verify(
     throw new Error('The seal does not decrypt this database');
   await withAuthenticator(keys, blob, async (authenticator) => {
     if (pending !== undefined) await verifyRestored(pending, authenticator);
-    const [isAuthentic] = await authenticator.verify([row]);
-    if (!isAuthentic) throw new Error('They are damaged or forged');
+    if ((await authenticator.verify(rows)).includes(false)) throw new Error('They are damaged or forged');
   });
 }
 

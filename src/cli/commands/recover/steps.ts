@@ -136,9 +136,9 @@ const promote = (
 
 const afterNewLog = (data: string): string =>
   `A new log has begun. Give its key to the witnesses: ${commandLine({ data }, 'audit', 'checkpoint')}\n` +
-  'If HSMs or volumes are on other machines, restart their hosts and all nodes. ' +
+  'If HSMs or volumes are on other machines, first restart all nodes, and then those hosts. ' +
   'Before you restart a volume host, remove the file volume-host-owner from its data folder. ' +
-  'Until then, the server cannot end any connection to a volume.';
+  'The server may be unable to end connections to volumes until that host has restarted.';
 
 const beginNewLog = (data: string, problems: readonly string[]): Step => ({
   finding: problems.join('\n') || 'The server finds nothing wrong with its log.',
