@@ -104,7 +104,7 @@ export async function backupStatus({
       ...left.map(({ description }) => description),
       ...(point?.staleClusters ?? []).map(staleClusterText),
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
-      'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',
+      'the seal, the credentials file, settings such as paths and listeners, unlock codes, and HSMs on other machines',
     ],
     Drill: suspension.isDrill(),
     SuspendedAccounts: suspension.accounts.map(({ id }) => id),

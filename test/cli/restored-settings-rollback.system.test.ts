@@ -44,6 +44,7 @@ test('a rollback keeps the newest declarations and the longest retention, and pr
   assert.deepEqual([trustedProxies, backupDays, objectsGraceDays], [earlier.trustedProxies, 90, 60]);
   assert.match(printed, /trusted-proxies: .*10\.0\.0\.1.* then, .*10\.0\.0\.2.* later/);
   assert.match(printed, /facts: .*courier.* then, .*archivist.* later/);
+  assert.match(printed, /declared after this backup ends.*lockholm custody declare/);
 });
 
 test('later settings with a wrong MAC are written nowhere', async () => {

@@ -36,6 +36,10 @@ import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { type RestorePlan, readEarlierRestore } from './plan.ts';
 
+const MISSING_FACTS =
+  'Facts that were declared after this backup ends, or after a later rotation of the seal, are missing. ' +
+  'Repeat them with lockholm custody declare before you rely on a custody report.';
+
 /** A setting whose saved value is not the planned one. Both values are as in the configuration file. */
 interface Difference {
   readonly row: SavedSetting;
@@ -73,6 +77,7 @@ export async function chooseSavedSettings(plan: RestorePlan, findShares: FindSha
     const taken = differences.filter((each) => isTaken(each) && !mayEraseEarly(each));
     if (taken.length > 0) await verify(stored, pending, readable, findShares);
     if (!isOwnFile) printLaterChanges(valuesOf(restored), valuesOf(later));
+    if (!isOwnFile && pending?.newestPoint === null) printNotice(MISSING_FACTS);
     if (differences.length > 0) {
       print(
         isTrusted ? 'These settings differ:' : 'These settings differ, and the backup’s are not trusted:',
@@ -143,12 +148,12 @@ function printLaterChanges(restored: SavedValues, later: SavedValues): void {
     ({ key }) => key in restored && key in later && !isDeepStrictEqual(restored[key], later[key]),
   );
   if (changed.length === 0) return;
-  print('These settings changed after the restored time:');
+  print('Of the settings that a backup includes, these changed after the restored time:');
   for (const { key } of changed) {
     const [before, after] = [restored[key], later[key]];
     print(`  ${key}: ${describeValue(before, after)} then, ${describeValue(after, before)} later`);
   }
-  print('The later facts and longer retention periods are kept. All other changes are undone.');
+  print('Of these changes, only those to the facts and longer retention periods are kept.');
 }
 
 const valuesOf = (row: Row | undefined): SavedValues => (row ? decodeRow<SavedValues>(row).value : {});
