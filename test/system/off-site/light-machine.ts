@@ -35,7 +35,9 @@ const BOOT = `
   chmod 755 /var
   mkdir /var/lib
   for folder in /opt /mnt; do mount -t tmpfs -o mode=755 tmpfs $folder; done
-  mkdir /opt/lockholm
+  # The mounts above may have hidden the project, and with it the programs in test/.cache.
+  mkdir -p "$1" /opt/lockholm
+  mount --rbind /run/project "$1"
   mount --rbind /run/project /opt/lockholm
   printf '#!/bin/sh\\nexec /opt/lockholm/node_modules/.bin/node /opt/lockholm/%s "$@"\\n' "$2" > /run/lockholm
   chmod 755 /run/lockholm
