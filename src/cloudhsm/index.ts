@@ -68,6 +68,12 @@ export type { ClusterImage, ImageRepository, StoredImage } from './images/image.
 export { describeCluster } from './lifecycle/describe.ts';
 export { weakenQuorum } from './lifecycle/quorum.ts';
 export { ReportReadings } from './lifecycle/report-readings.ts';
+export {
+  endMachineCredential,
+  type HeldCredential,
+  listMachineCredentials,
+  machineAuthenticator,
+} from './machines/credential.ts';
 export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
 // Other packages may use these exports.
 export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './model/backup.ts';
@@ -96,6 +102,7 @@ export {
   type MachineParts,
   markHsmMachineLost,
   removeHsmMachine,
+  reportHsmMachine,
 } from './operations/machines/manage.ts';
 export {
   acceptRevertedHsms,

@@ -6,6 +6,7 @@
 
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError } from '@lockholm/base/errors';
+import { HOME_REGION } from '@lockholm/base/ids';
 import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
 import {
   acceptRevertedHsms,
@@ -15,9 +16,11 @@ import {
   describeKeyBackup,
   getHsmImage,
   listHsmMachines,
+  machineAuthenticator,
   markHsmLost,
   markHsmMachineLost,
   removeHsmMachine,
+  reportHsmMachine,
   restoreHsm,
 } from '@lockholm/cloudhsm';
 import { cloudTrailService } from '@lockholm/cloudtrail';
@@ -95,6 +98,11 @@ const keyParts = (parts: RiskParts, log: Platform['log']) => ({
   ),
 });
 
+function unsignedJson({ rows, live }: Parts) {
+  const [region = HOME_REGION] = live.current.regions;
+  return new Map([['ReportHsmMachine', machineAuthenticator(rows, region)]]);
+}
+
 export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   name: 'lockholm',
   actionPrefix: 'lockholm',
@@ -141,7 +149,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ec2: await use(ec2Service),
     search: await use(cloudTrailService),
   }),
-  protocols: ['json'],
+  protocols: [{ unsignedJson }],
   signatures: 'standard',
   errors: {
     ...commonFaults,
@@ -176,6 +184,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     getVolumeConnection,
     revokeVolumeConnection,
     addHsmMachine,
+    reportHsmMachine,
     declareHsmMachine,
     listHsmMachines,
     removeHsmMachine,
@@ -238,6 +247,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves an HSM
     // on that machine.
     AddHsmMachine: 'none',
+    // Only a machine's own credential can call this operation, so the action gives nothing.
+    ReportHsmMachine: 'none',
     DeclareHsmMachine: 'none',
     ListHsmMachines: 'metadata',
     RemoveHsmMachine: 'none',

@@ -57,6 +57,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   MarkHsmLost: 'administrative',
   MarkHsmMachineLost: 'administrative',
   RemoveHsmMachine: 'administrative',
+  ReportHsmMachine: 'administrative',
   RestoreHsm: 'administrative',
   DescribeKeyBackup: 'ordinary',
   ListHsmMachines: 'ordinary',

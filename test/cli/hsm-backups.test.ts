@@ -1,4 +1,5 @@
 /** Where an HSM machine sends its backups, and what a restore checks before it uses one. */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,6 +15,7 @@ import {
 } from '../../src/cli/commands/machine/tenant/backup-target.ts';
 import { comparisonIn, keysText } from '../../src/cli/hsm-client/backup-report.ts';
 import { readRecoveryKey } from '../../src/cli/hsm-client/recovery-key.ts';
+import { openSecretsReader } from '../../src/cli/hsm-client/secrets-reader.ts';
 import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
 
@@ -33,6 +35,7 @@ const image = {
 };
 const secrets: ClusterSecrets = {
   user: 'admin',
+  reader: await openSecretsReader({}, { data: 'no-server' }),
   unlockCode: async () => vectors.unlockCode,
   password: async () => vectors.password,
   unlockCodeFile: undefined,

@@ -46,6 +46,7 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
       region,
       id: cluster.clusterId,
       state: 'ACTIVE',
+      tenantHosts: [],
       start: 'manual',
       trustAnchor,
       clusterCertificate,

@@ -66,7 +66,7 @@ for (const [name, prompt, typed, expected] of [
   ['an identity', askForIdentity, ['abc', IDENTITY], IDENTITY],
   [
     'a new password',
-    () => newPassword({}, 'ann'),
+    () => newPassword({ data: 'no-server', trustAnchor: '' }, 'ann'),
     ['', 'short', 'password', 'passwrod', 'password2', 'password2'],
     'password2',
   ],

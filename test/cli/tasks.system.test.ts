@@ -14,7 +14,7 @@ import { pemOfSpki } from '../../src/base/crypto/public-key.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
 import { requireStore } from '../../src/cli/commands/key-store/store.ts';
-import { awaitCluster } from '../../src/cli/hsm-client/cluster.ts';
+import { awaitCluster } from '../../src/cli/hsm-client/cluster-description.ts';
 import { readSecretsFile } from '../../src/cli/terminal/secrets-file.ts';
 import {
   blockWith,

@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
 import { requireStore } from '../../src/cli/commands/key-store/store.ts';
-import { awaitCluster } from '../../src/cli/hsm-client/cluster.ts';
+import { awaitCluster } from '../../src/cli/hsm-client/cluster-description.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';

@@ -8,6 +8,7 @@ import { declareHsmMachine } from '../../src/cloudhsm/operations/machines/declar
 import { OWN_PREMISES } from '../../src/custody-rules/jurisdictions.ts';
 import { temporaryRows } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';
+import { NO_SIGN_IN } from '../support/no-sign-in.ts';
 import { overwriteRow } from '../support/rows.ts';
 
 const rows = await temporaryRows({ after });
@@ -16,7 +17,7 @@ const call = newCall({ commit: (change) => rows.commit(change) });
 
 const declare = async (Provider: string, Jurisdictions: string[] = []) =>
   declareHsmMachine
-    .bind({ rows }, '')
+    .bind({ rows, live: { current: NO_SIGN_IN } }, '')
     .run({ MachineId: 'machine', Provider, Jurisdictions }, call, () => undefined);
 
 test('a provider has no control characters, and own hardware has no jurisdictions of its own', async () => {

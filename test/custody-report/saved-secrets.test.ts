@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { SECRETS_TAG } from '../../src/base/aws/secrets-tag.ts';
-import { locateThisMachine } from '../../src/cli/commands/key-store/secrets-location.ts';
+import { locateThisMachine } from '../../src/cli/hsm-client/secrets-location.ts';
 import { recordSecretsTag } from '../../src/cloudhsm/lifecycle/saved-secrets.ts';
 import { describeUncopiedSecrets } from '../../src/cloudhsm/lifecycle/uncopied-secrets.ts';
 import type { ClusterRecord, SecretsHistory } from '../../src/cloudhsm/model/cluster.ts';
@@ -179,7 +179,8 @@ test('secrets are reported while their only known copy is on a machine that a re
     more: Partial<ClusterRecord> = {},
     source: SecretsHistory = {},
   ) => {
-    const cluster = { id: FIRST, state: 'ACTIVE', start: 'manual', secretsOn, ...more } as ClusterRecord;
+    const active = { id: FIRST, state: 'ACTIVE', start: 'manual', hsms: [] };
+    const cluster = { ...active, secretsOn, ...more } as ClusterRecord;
     return describeUncopiedSecrets(cluster, [cluster, { ...cluster, secretsOn: source }]) !== undefined;
   };
   assert.ok(isReported({ server: 1 }));

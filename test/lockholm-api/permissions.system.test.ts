@@ -64,11 +64,13 @@ const requests = [
     send: (as: S3Options) => s3('PUT', '/migrated/a', { ...as, headers }),
   },
   // EndConsoleSession needs no permission, ExplainDenial needs one of STS, and the others those of KMS.
+  // ReportHsmMachine accepts no access key.
 ].filter(
   ({ action }) =>
     ![
       'lockholm:EndConsoleSession',
       'lockholm:ExplainDenial',
+      'lockholm:ReportHsmMachine',
       'lockholm:ListKeyInventory',
       'lockholm:DescribeKeyUsability',
     ].includes(action),

@@ -6,6 +6,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { predatesTheft } from '../../src/backup/restore/later-theft.ts';
+import { metadata } from '../../src/base/aws/shapes/lockholm.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
@@ -21,7 +22,7 @@ import { awaitRotation } from './commands.ts';
 // Subjects: src/backup/restore/ src/backup/operations/
 
 await fileNeedsOneServer('rotates the seal');
-const site = await startSite(['--listen', await freeAddress()]);
+const site = await startSite(['--listen', await freeAddress(), '--hsm-allow-list', '127.0.0.2']);
 after(() => site[Symbol.asyncDispose]());
 const { call, path } = site;
 const data = path('data');
@@ -52,6 +53,11 @@ const leaverProfile = credentialsSection('leaver', ofLeaver.credentials);
 await writeFile(path('credentials'), `\n${leaverProfile}`, { flag: 'a' });
 succeeded(await call('xks:CreateProxy', { Name: 'aws' }));
 const ofProxy = JSON.parse(succeeded(await call('xks:CreateProxyCredential', { Name: 'aws' }))).AccessKeyId;
+const machine = { HostId: 'a'.repeat(32), Address: '127.0.0.2', Port: 2220, Key: 'a'.repeat(64) };
+const addMachine = async (): Promise<string> =>
+  JSON.parse(succeeded(await call('lockholm:AddHsmMachine', { ...machine, CreateCredential: true })))
+    .Credential;
+const ofMachine = await addMachine();
 const beforeTheft = await site.saved();
 await site.server().stop();
 await cp(data, path('snapshot'), { recursive: true });
@@ -95,6 +101,22 @@ test('the credential of an XKS proxy is deleted, and the printed step replaces i
   await run(0, 'account', 'secure', '--yes', '--data', data);
   assert.equal((await listed()).length, 1);
   assert.doesNotMatch(await run(0, 'custody', 'report', '--data', data), /: The thief/);
+});
+
+test('the credential of an HSM machine is ended, and its replacement is kept', async () => {
+  async function isAccepted(credential: string): Promise<boolean> {
+    const headers = {
+      Authorization: `Bearer ${credential}`,
+      'Content-Type': 'application/x-amz-json-1.1',
+      'X-Amz-Target': `${metadata.targetPrefix}.ReportHsmMachine`,
+    };
+    return (await fetch(site.server().endpoint, { method: 'POST', headers, body: '{}' })).ok;
+  }
+  assert.match(printed, /HSM machine 127\.0\.0\.2 needs a new credential.*\n.*init --as tenant-hsm-host/);
+  assert.ok(!(await isAccepted(ofMachine)));
+  const replacement = await addMachine();
+  await run(0, 'account', 'secure', '--yes', '--data', data);
+  assert.ok(await isAccepted(replacement));
 });
 
 test('a restore of a backup that records only an earlier theft is not up to date', async () => {

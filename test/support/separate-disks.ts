@@ -1,6 +1,6 @@
 /**
- * Preloaded with `--import`, this makes each folder in TEST_DISKS look like a disk of its own. Mounting needs
- * root.
+ * Preloaded with `--import`, this makes each folder in TEST_DISKS look like a disk of its own, for as long
+ * as it exists. Mounting needs root.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -8,6 +8,7 @@ import { syncBuiltinESMExports } from 'node:module';
 const { readFileSync } = fs;
 const mounts = () =>
   (process.env.TEST_DISKS?.split(':') ?? [])
+    .filter((folder) => fs.existsSync(folder))
     .map((folder, i) => `1 1 999:${i} / ${folder} rw - ext4 test rw\n`)
     .join('');
 

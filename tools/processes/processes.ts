@@ -155,7 +155,7 @@ export const processes: readonly Process[] = [
     name: '`lockholm serve --as hsm-host`, or `tenant-hsm-host`',
     entries: ['main.ts', 'cli/commands/machine/hsm-host.ts', 'server/supervisor/serve-hsms.ts'],
     secrets:
-      "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. On a tenant's machine, an access key of its account. It starts an HSM host.",
+      "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. On a tenant's machine, the credential with which it reports its address. It starts an HSM host.",
     opens: ['the seal'],
   },
   {

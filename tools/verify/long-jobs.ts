@@ -25,6 +25,7 @@ const LONG_FILES = [
   'test/backup/store-outages.system.test.ts',
   'test/backup/volume-host.system.test.ts',
   'test/cli/init-restore-printed.system.test.ts',
+  'test/cli/on-premises-secrets.system.test.ts',
   'test/cli/restored-settings-rollback.system.test.ts',
   'test/cli/restored-settings.system.test.ts',
   'test/cloudhsm/losses/last-copy.system.test.ts',

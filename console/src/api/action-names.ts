@@ -288,6 +288,7 @@ export const actionNames: readonly string[] = [
   'lockholm:RemoveHsmMachine',
   'lockholm:RemovePerson',
   'lockholm:ReportCustody',
+  'lockholm:ReportHsmMachine',
   'lockholm:RestoreHsm',
   'lockholm:RevokeVolumeConnection',
   'lockholm:SecureAccount',

@@ -94,7 +94,9 @@ export function ClusterPage() {
       actions={
         cluster && (
           <Actions>
-            <UnlockButton {...unlockStep(id, { region: region.get(), stores: backends.stores.data ?? [] })} />
+            <UnlockButton
+              {...unlockStep(cluster, { region: region.get(), stores: backends.stores.data ?? [] })}
+            />
             <DeleteClusterButton cluster={cluster} />
             <CustodyButton subject={id} />
           </Actions>

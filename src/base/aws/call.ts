@@ -32,6 +32,7 @@ export type PersonVia = 'sign-in' | 'access-key';
  * - `AWSService`: Lockholm itself (timers, rotation).
  * - `XksProxy`: the provider that calls an external key store proxy. Its calls are logged in the proxy's
  *   account, but it is not a member of that account.
+ * - `HsmMachine`: a tenant's HSM host, which can call only ReportHsmMachine.
  */
 export interface Caller {
   readonly type:
@@ -43,7 +44,8 @@ export interface Caller {
     | 'Anonymous'
     | 'Operator'
     | 'AWSService'
-    | 'XksProxy';
+    | 'XksProxy'
+    | 'HsmMachine';
   readonly account: AccountId;
   readonly arn: string;
   readonly principalId: string;

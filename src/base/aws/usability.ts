@@ -6,6 +6,7 @@
  * (lockholm-api/keys/usability.ts). The console applies these functions to stores and clusters, and so does
  * the server, for `lockholm status` and the alerts (cloudhsm/operator/outages.ts).
  */
+import { onTenantHosts } from '../text/hsm-commands.ts';
 import { quoteLinesForShell as quote } from '../text/printable.ts';
 import type { Cluster, Hsm, HsmStateCode } from './shapes/cloudhsmv2.ts';
 import type { CustomKeyStoresListEntry as Store } from './shapes/kms.ts';
@@ -73,24 +74,28 @@ const hsmCauses: Readonly<Record<HsmStateCode, string>> = {
  * with a key store, that is `key-store unlock`, because `hsm unlock` needs the cluster's addresses saved on
  * the user's machine, and does not reconnect a failed key store.
  */
-export const unlockStep = (clusterId: string, { region, stores }: Surroundings) =>
-  stores.some((store) => store.CloudHsmClusterId === clusterId)
-    ? {
-        command: commandIn(region, 'key-store unlock', clusterId),
-        hint: 'If you have moved the key store’s secrets file, add --secrets FILE.',
-      }
-    : {
-        command: `lockholm hsm unlock --cluster-id ${quote(clusterId)}`,
-        hint: 'The command needs the cluster’s saved profile on your machine.',
-      };
+export function unlockStep({ ClusterId = '', TenantHosts }: Cluster, { region, stores }: Surroundings) {
+  const hasStore = stores.some((store) => store.CloudHsmClusterId === ClusterId);
+  const command = hasStore
+    ? commandIn(region, 'key-store unlock', ClusterId)
+    : `lockholm hsm unlock --cluster-id ${quote(ClusterId)}`;
+  const hint = hasStore
+    ? 'If you have moved the key store’s secrets file, add --secrets FILE.'
+    : 'The command needs the cluster’s saved profile on your machine.';
+  return { command: onTenantHosts(command, TenantHosts), hint };
+}
+
+const restoreStep = ({ ClusterId = '', TenantHosts }: Cluster, region: string): string =>
+  onTenantHosts(commandIn(region, 'key-store restore', ClusterId), TenantHosts);
 
 /** Describes the faults of a cluster's HSMs, as if no other HSM were working. */
-function hsmFault({ ClusterId = '', Hsms = [] }: Cluster, around: Surroundings): Fault | undefined {
+function hsmFault(cluster: Cluster, around: Surroundings): Fault | undefined {
+  const { Hsms = [] } = cluster;
   const having = (code: HsmStateCode) => Hsms.filter(({ StateCode }) => StateCode === code);
   const namesOf = (hsms: readonly Hsm[]) => hsms.map(({ HsmId }) => HsmId).join(', ');
   const locked = having('LOCKED');
   if (locked.length > 0) {
-    const { command, hint } = unlockStep(ClusterId, around);
+    const { command, hint } = unlockStep(cluster, around);
     const advice = `A restart has locked ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
     return unusable(hsmCauses.LOCKED, advice, command);
   }
@@ -103,12 +108,12 @@ function hsmFault({ ClusterId = '', Hsms = [] }: Cluster, around: Surroundings):
   return unusable(
     cause,
     `The files of these HSMs were altered, lost or erased: ${namesOf(faulty)}. If you still need their keys, the command below replaces the HSMs. It first names any keys that would be lost.`,
-    commandIn(around.region, 'key-store restore', ClusterId),
+    restoreStep(cluster, around.region),
   );
 }
 
 export function clusterFault(cluster: Cluster, around: Surroundings): Fault | undefined {
-  const { ClusterId = '', State = 'UNINITIALIZED', StateMessage = '', Hsms = [] } = cluster;
+  const { State = 'UNINITIALIZED', StateMessage = '', Hsms = [] } = cluster;
   const fault = hsmFault(cluster, around);
   if (State === 'DEGRADED') return fault ?? unusable('no active HSM', StateMessage);
   if (State !== 'ACTIVE') return unusable(State.toLowerCase().replaceAll('_', ' '), inactiveAdvice(State));
@@ -117,7 +122,7 @@ export function clusterFault(cluster: Cluster, around: Surroundings): Fault | un
     return unusable(
       'no HSMs',
       'The cluster has no HSMs. The command below restores them from a backup, and first names any keys that would be lost.',
-      commandIn(around.region, 'key-store restore', ClusterId),
+      restoreStep(cluster, around.region),
     );
   if (Hsms.every((hsm) => hsm.State === 'CREATE_IN_PROGRESS' || hsm.State === 'DELETE_IN_PROGRESS'))
     return (
@@ -136,8 +141,9 @@ function inactiveAdvice(state: Cluster['State']): string {
   return 'The cluster’s setup is not complete. If lockholm key-store create was interrupted, run it again. Otherwise see docs/kms/cloudhsm-clusters.md.';
 }
 
-function connectionFault(store: Store, region: string): Fault | undefined {
-  const command = commandIn(region, 'key-store connect', store.CustomKeyStoreName ?? '');
+function connectionFault(store: Store, cluster: Cluster | undefined, region: string): Fault | undefined {
+  const connect = commandIn(region, 'key-store connect', store.CustomKeyStoreName ?? '');
+  const command = onTenantHosts(connect, cluster?.TenantHosts);
   switch (store.ConnectionState ?? 'FAILED') {
     case 'CONNECTED':
       if (store.XksProxyFailure === undefined) return undefined;
@@ -168,15 +174,16 @@ function connectionFault(store: Store, region: string): Fault | undefined {
 }
 
 /** Returns the fault of a key that the HSMs of this cluster lack. */
-export const missingKeyFault = (clusterId: string, region: string): Fault =>
+export const missingKeyFault = (cluster: Cluster, region: string): Fault =>
   unusable(
     'missing from the HSMs',
     'The HSMs lack this key, for example because they were reverted or restored from an older backup. The command below recovers the key if a backup or a related cluster has it.',
-    commandIn(region, 'key-store restore', clusterId),
+    restoreStep(cluster, region),
   );
 
 const missingKeysFault = (
-  { MissingKeys, CloudHsmClusterId = '' }: Store,
+  { MissingKeys, CloudHsmClusterId: ClusterId }: Store,
+  cluster: Cluster | undefined,
   region: string,
 ): Fault | undefined =>
   MissingKeys && {
@@ -184,7 +191,7 @@ const missingKeysFault = (
     reason: 'keys missing',
     advice:
       'The HSMs lack at least one key, which the list of keys marks. The command below recovers such keys if a backup or a related cluster has them.',
-    command: commandIn(region, 'key-store restore', CloudHsmClusterId),
+    command: restoreStep(cluster ?? { ClusterId }, region),
   };
 
 /** Returns the fault of a key store. Without its `cluster`, only the store itself is checked. */
@@ -192,5 +199,5 @@ export function storeFault(store: Store, cluster: Cluster | undefined, region: s
   const ofCluster = cluster && clusterFault(cluster, { region, stores: [store] });
   // A store can connect only once its HSMs work.
   if (ofCluster?.kind === 'unusable') return ofCluster;
-  return connectionFault(store, region) ?? ofCluster ?? missingKeysFault(store, region);
+  return connectionFault(store, cluster, region) ?? ofCluster ?? missingKeysFault(store, cluster, region);
 }

@@ -59,11 +59,12 @@ function disksBelow(link: string): readonly string[] {
 export function mountOf(path: string): Mount | undefined {
   if (!existsSync(MOUNTS)) return undefined;
   const real = realpathSync(existingPart(path));
-  const mounts = readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
-  return mounts
+  return readMounts()
     .sort((a, b) => a.point.length - b.point.length)
     .findLast(({ point }) => isWithin(real, point));
 }
+
+const readMounts = (): Mount[] => readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
 
 /** Decodes a path from a table in /proc, where a character such as a space is written as `\040`. */
 export const unescapePath = (field: string): string =>
@@ -74,4 +75,25 @@ function parseMount(line: string): Mount {
   const [, , device = '', , point = ''] = fields;
   const [type = '', source = ''] = fields.slice(fields.indexOf('-') + 1);
   return { device, point, type, source };
+}
+
+/**
+ * Returns a function that tells whether the disk behind an absolute path is still connected. A physical disk
+ * is connected until it is unplugged, mounted or not. Any other, such as a network share, must be unmounted.
+ */
+export function watchDisk(path: string): () => boolean {
+  const { device } = mountOf(path) ?? {};
+  const physical = disksOf(path).filter((disk) => /^\/sys\/devices\/(?!virtual\/)/.test(disk));
+  if (physical.length > 0) return () => physical.some(hasMedium);
+  return () => readMounts().some((mount) => mount.device === device);
+}
+
+/** A card reader stays in sysfs without its card, but then has the size 0. */
+function hasMedium(disk: string): boolean {
+  try {
+    return Number(readFileSync(join(disk, 'size'), 'utf8')) > 0;
+  } catch (error) {
+    if (['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) return false;
+    throw error;
+  }
 }

@@ -127,8 +127,14 @@ export async function* readTextLines(stream: Readable, name: string): AsyncGener
  * Reads a file of ASCII secrets, such as access keys or age keys, whose comments may have any encoding.
  * Rejects like `readTextFile` if the secrets themselves are not ASCII, as in UTF-16.
  */
-export async function readCredentialFile(path: string): Promise<string> {
-  const text = await readTextFile(path, { isLenient: true });
+export const readCredentialFile = async (path: string): Promise<string> =>
+  refuseWideText(await readTextFile(path, { isLenient: true }), path);
+
+/** Like `readCredentialFile`, for a caller that cannot wait for a promise. */
+export const readCredentialFileSync = (path: string): string =>
+  refuseWideText(readTextFileSync(path, { isLenient: true }), path);
+
+function refuseWideText(text: string, path: string): string {
   if (text.includes('\0')) throw notUtf8(path);
   return text;
 }

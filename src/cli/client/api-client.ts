@@ -53,22 +53,29 @@ type JsonModel = Model & {
   readonly metadata: { readonly endpointPrefix: string };
 };
 
+/** A server, with the credential of an HSM host, which is sent as a bearer token instead of a signature. */
+type HostProfile = Omit<Profile, 'credentials'> & { readonly bearer: string };
+
 /**
  * A client for one server and profile. Methods reject with ApiFailure if the server refuses the call, and
  * with Failure if the server is unreachable or a gateway answers in its place.
  */
 export class ApiClient {
-  readonly #profile: Profile;
+  readonly #profile: Profile | HostProfile;
   readonly #route: Route;
   #agent: Agent | undefined;
   /** The options that selected the profile, for commands in messages. */
   readonly target: Partial<ProfileOptions>;
   readonly accessKeyId: string;
 
-  constructor(profile: Profile, target: Partial<ProfileOptions> = {}, route = commandRoute(profile.ca)) {
+  constructor(
+    profile: Profile | HostProfile,
+    target: Partial<ProfileOptions> = {},
+    route = commandRoute(profile.ca),
+  ) {
     this.#route = route;
     this.target = target;
-    this.accessKeyId = profile.credentials.accessKeyId;
+    this.accessKeyId = 'bearer' in profile ? '' : profile.credentials.accessKeyId;
     this.#profile = profile;
   }
 
@@ -82,6 +89,11 @@ export class ApiClient {
 
   get region(): string {
     return this.#profile.region;
+  }
+
+  /** The certificates that the client trusts instead of the system's, in PEM. */
+  get ca(): string | undefined {
+    return this.#profile.ca;
   }
 
   get logKey(): string | undefined {
@@ -162,13 +174,21 @@ export class ApiClient {
     );
   }
 
-  async #exchange(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
-    const { endpoint, region, renew, caFile, tls } = this.#profile;
-    const credentials = (await renew?.()) ?? this.#profile.credentials;
-    const signed = aws4.sign(
-      { service, region, method, host: endpoint.host, path, headers: { ...headers }, body },
-      credentials,
+  async #authenticate(service: string, { method, path, headers, body }: HttpRequest) {
+    const profile = this.#profile;
+    if ('bearer' in profile)
+      return { path, headers: { ...headers, Authorization: `Bearer ${profile.bearer}` } };
+    const { endpoint, region, renew } = profile;
+    return aws4.sign(
+      { service, region, method, host: endpoint.host, path, headers: { ...headers }, body: body ?? '' },
+      (await renew?.()) ?? profile.credentials,
     );
+  }
+
+  async #exchange(service: string, request: HttpRequest): Promise<ApiReply> {
+    const { method, body = '' } = request;
+    const { endpoint, caFile, tls } = this.#profile;
+    const signed = await this.#authenticate(service, request);
     try {
       this.#agent ??= createAgent(endpoint, this.#route, { ...POOL, ...tls });
       const agent = this.#agent;

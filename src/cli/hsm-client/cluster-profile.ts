@@ -27,6 +27,8 @@ export interface ClusterProfile {
    */
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
+  /** The secrets file that is the only reason why the custody report counts the secrets on a machine. */
+  readonly onlyCopy?: string | undefined;
   /** For a cluster that was created from a backup, the cluster whose secrets file the user gave for it. */
   readonly sourceClusterId?: string | undefined;
   /** The address of the HSM that holds the user's latest request for approval. It is tried first. */

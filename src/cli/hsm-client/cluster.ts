@@ -1,20 +1,18 @@
 /**
- * Helpers for the HSM cluster behind a custom key store. They describe the cluster through the CloudHSM API,
- * and log in to its HSMs as their administrator.
+ * Helpers for the HSM cluster behind a custom key store. They find the addresses of its HSMs, and log in to
+ * them as their administrator.
  */
 
-import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
-import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import { splitList } from '@lockholm/base/text/comma-list';
 import { userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import type { ApiClient } from '../client/api-client.ts';
 import { commandLine } from '../client/command-line.ts';
-import { allPages, poll, showStep, type TaskOptions } from '../client/task.ts';
+import { showStep, type TaskOptions } from '../client/task.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
-import { readSecretsFile } from '../terminal/secrets-file.ts';
+import { describeCluster } from './cluster-description.ts';
 import {
   ADMIN,
   anchorPath,
@@ -22,41 +20,11 @@ import {
   existingFile,
   readClusterProfile,
 } from './cluster-profile.ts';
-import { type Credentials, credentials, type HsmSession, withSession } from './login.ts';
-import { type LocatedHsm, locateHsms } from './own-host.ts';
+import { type Credentials, type HsmSession, readCredentials, withSession } from './login.ts';
+import type { LocatedHsm } from './own-host.ts';
 import { randomPassword } from './random-password.ts';
+import { openSecretsReader, type ReaderOptions, type SecretsReader } from './secrets-reader.ts';
 import { parseAddress, type Selection } from './selection.ts';
-
-/** Describes a cluster. Pass its HSMs to `reportedAddress` or `trustedAddress` to connect to them. */
-export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
-  const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {
-    Filters: { clusterIds: [id] },
-  });
-  if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
-  return cluster.Hsms === undefined ? cluster : { ...cluster, Hsms: await locateHsms(api, cluster.Hsms) };
-}
-
-/** Returns the name of the hardware HSM that stores the cluster's keys, if any. */
-export const deviceOf = ({ TagList }: cloudhsm.Cluster): string | undefined =>
-  TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
-
-export const listClusters = (api: ApiClient): Promise<readonly cloudhsm.Cluster[]> =>
-  allPages(async (NextToken) => {
-    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
-    return [page.Clusters, page.NextToken];
-  });
-
-export const awaitCluster = (api: ApiClient, id: string, isReady: (cluster: cloudhsm.Cluster) => boolean) =>
-  poll(
-    () => describeCluster(api, id),
-    (cluster) =>
-      isReady(cluster)
-        ? undefined
-        : [`The cluster ${id} is ${cluster.State}.`, ...(cluster.Hsms ?? []).map(hsmText)].join('\n'),
-  );
-
-export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): string =>
-  `${HsmId} is ${State}. ${StateMessage}`;
 
 /**
  * Returns the address at which this machine reaches an HSM, according to the server. If `named`, the value of
@@ -124,17 +92,18 @@ export function adminSessions(
   api: ApiClient,
   name: string,
   clusterId: string,
-  options: TaskOptions & { readonly user?: string; readonly passwordFile?: string },
+  options: TaskOptions & ReaderOptions & { readonly user?: string; readonly passwordFile?: string },
 ): AsAdmin {
   const { user = ADMIN, data } = options;
   let who: Credentials | undefined;
   return async (work) => {
+    const reader = await openSecretsReader({ api, clusterId }, options);
     const profile = await requireProfile(clusterId);
-    if (options.passwordFile !== undefined) requireOwnSecrets(options.passwordFile, profile, api);
+    if (options.passwordFile !== undefined) requireOwnSecrets(reader, options.passwordFile, profile, api);
     const selection = await selectHsms(api, profile, data);
     const passwordFile =
       options.passwordFile ?? (user === ADMIN ? savedPassword(profile, api, name) : undefined);
-    who ??= await credentials({ ...selection, user, ...(passwordFile !== undefined && { passwordFile }) });
+    who ??= await readCredentials(reader, { user, passwordFile });
     return withSession(selection, who, work);
   };
 }
@@ -144,11 +113,12 @@ export function adminSessions(
  * cluster from a backup has the same password, and a hostile server could name it to connect it to KMS.
  */
 function requireOwnSecrets(
+  reader: SecretsReader,
   file: string,
   { clusterId, sourceClusterId }: ClusterProfile,
   api: ApiClient,
 ): void {
-  const named = readSecretsFile(file)?.clusterId;
+  const named = reader.readFile(file)?.clusterId;
   if (named === undefined || named === clusterId || named === sourceClusterId) return;
   throw new Failure(
     `${file} has the secrets of ${named}, but the server names ${clusterId} as the key store’s cluster.\n` +

@@ -11,10 +11,10 @@ import { type UserRole, userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '@lockholm/settings/hsm-variables';
 import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
-import { readSecret, readSecretWithSource } from '../terminal/secret-input.ts';
+import { type OptionsOf, type OrUndefined, optionGroup, setElsewhere } from '../terminal/options.ts';
 import { type ConnectedHsm, connectToHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
+import { openSecretsReader, type SecretsReader } from './secrets-reader.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
 export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
@@ -110,15 +110,26 @@ export interface Credentials {
  * Reads the user name, the password and the optional unlock code. Prompts for the password if it was not
  * supplied.
  */
-export async function credentials(options: LoginOptions): Promise<Credentials> {
+export const credentials = async (options: LoginOptions): Promise<Credentials> =>
+  readCredentials(await openReaderFor(options), options);
+
+/** Returns the reader of the selected cluster's secrets. Rejects with a Failure if they must not be read here. */
+export const openReaderFor = (selection: Selection): Promise<SecretsReader> =>
+  openSecretsReader(selection, selection);
+
+/** Like `credentials`, with a reader that is already open. */
+export async function readCredentials(
+  reader: SecretsReader,
+  options: OrUndefined<Pick<LoginOptions, 'user' | 'passwordFile' | 'withUnlockCode' | 'pin'>>,
+): Promise<Credentials> {
   const { user, passwordFile, withUnlockCode: codeFile } = options;
   if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
   const given =
     passwordFile === undefined && options.pin
       ? { ...options.pin, passwordVariable: 'CLOUDHSM_PIN' }
-      : await readPassword(user, passwordFile);
+      : await readPassword(reader, user, passwordFile);
   if (codeFile === undefined) return { user, ...given };
-  const unlockCode = await readSecret({
+  const unlockCode = await reader.read({
     name: 'unlock code',
     option: '--with-unlock-code',
     file: codeFile,
@@ -130,8 +141,8 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
   return { user, ...given, unlockCode };
 }
 
-async function readPassword(user: string, file: string | undefined) {
-  const { value, variable } = await readSecretWithSource({
+async function readPassword(reader: SecretsReader, user: string, file: string | undefined) {
+  const { value, variable } = await reader.readWithSource({
     name: 'password',
     option: '--password-file',
     file,

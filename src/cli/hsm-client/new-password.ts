@@ -3,7 +3,9 @@
 import { PASSWORD } from '@lockholm/keys/hsm/protocol/values';
 import { HSM_NEW_PASSWORD } from '@lockholm/settings/hsm-variables';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';
-import { passwordOption, readSecret } from '../terminal/secret-input.ts';
+import { passwordOption } from '../terminal/secret-input.ts';
+import { openReaderFor } from './login.ts';
+import type { Selection } from './selection.ts';
 
 /** Adds `--new-password-file`. */
 export const addNewPasswordOptions = optionGroup((command) =>
@@ -23,15 +25,12 @@ export function checkNewPassword(password: string): void {
 }
 
 /** Reads the new password from a file or the environment, or else prompts for it twice. */
-export const newPassword = (
-  { newPasswordFile: file, password: argument }: NewPasswordOptions,
-  user: string,
-): Promise<string> =>
-  readSecret({
+export const newPassword = async (options: Selection & NewPasswordOptions, user: string): Promise<string> =>
+  (await openReaderFor(options)).read({
     name: 'new password',
     option: '--new-password-file',
-    file,
-    argument,
+    file: options.newPasswordFile,
+    argument: options.password,
     variable: HSM_NEW_PASSWORD,
     question: `New password for ${user} (7 to 32 characters)`,
     twice: true,

@@ -8,6 +8,7 @@ import type { HsmClusters } from '@lockholm/cloudhsm/operator/list-hsm-clusters'
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import type { CommandUnknownOpts } from 'commander';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { isSecretsFile } from '../terminal/secrets-file.ts';
 import {
   ADMIN,
   anchorPath,
@@ -16,7 +17,7 @@ import {
   listClusterProfiles,
   localClusters,
 } from './cluster-profile.ts';
-import type { LoginOptions } from './login.ts';
+import { type LoginOptions, openReaderFor } from './login.ts';
 import { parseAddress } from './selection.ts';
 
 /** The options that the user has given. */
@@ -45,6 +46,9 @@ export async function applyClusterProfile(command: CommandUnknownOpts): Promise<
   for (const [name, value] of Object.entries(defaults))
     if (value !== undefined && command.getOptionValue(name) === undefined)
       command.setOptionValue(name, value);
+  // A secrets file can serve as the trust anchor, also in a command that needs no secret.
+  const { trustAnchor } = given;
+  if (trustAnchor !== undefined && isSecretsFile(trustAnchor)) await openReaderFor({ ...given, trustAnchor });
 }
 
 /**

@@ -18,6 +18,7 @@ import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 import { parsePath } from '../terminal/path-argument.ts';
 import { parseSecrets } from '../terminal/secrets-file.ts';
+import { addExposeOption } from './expose-option.ts';
 import { fingerprint } from './fingerprint.ts';
 
 /**
@@ -53,7 +54,7 @@ export interface Target {
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
 export const addHsmOptions = optionGroup((command) =>
   withTrustAnchor(
-    addServerOptions(command)
+    addExposeOption(addServerOptions(command))
       .addOption(
         new Option(
           '--hsm <host:port>',

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import type { TcpAddress } from '@lockholm/base/net/address';
+import { addressText, type TcpAddress } from '@lockholm/base/net/address';
 import { ALPN } from '@lockholm/keys/hsm/client';
 import { spkiOf } from '@lockholm/keys/hsm/protocol/chain';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
@@ -30,7 +30,9 @@ export async function fetchUnverifiedIdentity({ host, port }: TcpAddress): Promi
     if (shown === undefined) throw new Error('no certificate is shown');
     return spkiOf(shown);
   } catch (error) {
-    throw new HsmError('unavailable', `${host}:${port}: ${(error as Error).message}`);
+    const { name, message } = error as Error;
+    const cause = name === 'AbortError' ? `no response for ${DEADLINE_MS / 1000} seconds` : message;
+    throw new HsmError('unavailable', `${addressText({ host, port })}: ${cause}`);
   } finally {
     socket.destroy();
   }

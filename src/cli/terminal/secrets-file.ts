@@ -3,8 +3,8 @@
  * cluster: the administrator's password, the code that unlocks the HSMs, the key that decrypts their backups,
  * and the CA certificate. See docs/internals/formats/backups.md#a-key-stores-secrets-file.
  */
-import { statSync } from 'node:fs';
-import { readTextFileSync } from '@lockholm/base/files/text-file';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { readCredentialFileSync } from '@lockholm/base/files/text-file';
 
 const SECRETS_HEADER = 'lockholm key store secrets v1';
 
@@ -61,8 +61,25 @@ export function parseSecrets(text: string): StoreSecrets | undefined {
   };
 }
 
-/** Reads a secrets file. Returns undefined if `path` is missing, or is another kind of file. */
+/**
+ * Reads a secrets file. Returns undefined if `path` is missing, or is another kind of file. Throws
+ * TextFileError if the file is in UTF-16.
+ */
 export const readSecretsFile = (path: string): StoreSecrets | undefined =>
   statSync(path, { throwIfNoEntry: false })?.isFile()
-    ? parseSecrets(readTextFileSync(path, { isLenient: true }))
+    ? parseSecrets(readCredentialFileSync(path))
     : undefined;
+
+/** Whether the file begins like a secrets file. None of its secrets is read. */
+export function isSecretsFile(path: string): boolean {
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return false;
+  // A byte order mark or blank lines may precede the header.
+  const start = Buffer.alloc(2 * SECRETS_HEADER.length);
+  const file = openSync(path, 'r');
+  try {
+    readSync(file, start);
+  } finally {
+    closeSync(file);
+  }
+  return start.toString().toLowerCase().includes(SECRETS_HEADER);
+}

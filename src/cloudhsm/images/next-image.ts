@@ -6,7 +6,7 @@
  * keys are compared before an image is requested. While they lack a KMS key that the image has or may have,
  * the image stays. It also stays while they are reverted, because they may then lack any user or key.
  */
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { KeyStores } from '@lockholm/kms';
@@ -15,6 +15,7 @@ import { includesAll, isLastCopy, readProtectedKeys } from '../key-lists/last-co
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
 import type { Clusters } from '../model/cluster-lookup.ts';
+import { restoreCommandOf } from '../model/tenant-hosts.ts';
 import { type ChangeCounts, hasSameChanges } from './change-counts.ts';
 import type { ClusterImage } from './image.ts';
 import { type Reverts, revertedAdvice } from './reverts.ts';
@@ -78,8 +79,8 @@ export async function planNextImage(request: ImageRequest, parts: ImageParts): P
   return { ...confirmed, sources: allowed, ...(refusal && { refusal }) };
 }
 
-const suspicionAdvice = ({ id, region }: ClusterRecord): string =>
-  `An HSM may have been reverted, so the earlier backup is kept. To check it: ${restoreCommand(id, region)}`;
+const suspicionAdvice = (cluster: ClusterRecord): string =>
+  `An HSM may have been reverted, so the earlier backup is kept. To check it: ${restoreCommandOf(cluster)}`;
 
 /** Returns for each source why it may not replace the image, or undefined if it may. */
 async function findRefusals(
@@ -95,7 +96,7 @@ async function findRefusals(
     const list = listed.get(hsmId);
     if (list === undefined) return 'An HSM does not respond.';
     if (mayHaveAny(findMissing(keys.needed, list) ?? [], saved))
-      return `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`;
+      return `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommandOf(cluster)}`;
     if (!isLastCopy(keys, list, saved)) return undefined;
     return keys.needed.isPartial
       ? 'A database row of the account’s KMS keys or key stores is damaged, so the earlier backup is kept. The operator can find the row with: lockholm admin scrub'

@@ -13,7 +13,7 @@
  * A reverted HSM reaches its former count after a few changes, so a finding is kept in memory, and the leader
  * records it in the cluster's row. It ends when the HSM is removed, or when the owner accepts its state.
  */
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import { hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
@@ -22,6 +22,7 @@ import { includesAll } from '../key-lists/last-copy.ts';
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
 import type { Backups } from '../model/backup-lookup.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
+import { restoreCommandOf } from '../model/tenant-hosts.ts';
 import { type ChangeCounts, reportedChanges, wentBack } from './change-counts.ts';
 import type { ClusterImage } from './image.ts';
 
@@ -199,5 +200,5 @@ export async function mayBeReverted(
   return reverted.size > 0 || isSuspected;
 }
 
-export const revertedAdvice = ({ id, region }: ClusterRecord): string =>
-  `The HSMs of ${id} were reverted to an earlier state, so they replace no backup. To restore them, or to accept that state: ${restoreCommand(id, region)}`;
+export const revertedAdvice = (cluster: ClusterRecord): string =>
+  `The HSMs of ${cluster.id} were reverted to an earlier state, so they replace no backup. To restore them, or to accept that state: ${restoreCommandOf(cluster)}`;

@@ -1,4 +1,5 @@
 /** Builds the API's descriptions of clusters, HSMs and backups from their rows and the HSMs' live status. */
+
 import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
 import { QUORUM_TAG } from '@lockholm/base/aws/quorum-tag';
 import type { Backup, Certificates, Cluster, Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2';
@@ -9,13 +10,16 @@ import type { BackupRecord } from '../model/backup.ts';
 import { type ClusterRecord, type HsmRecord, membersOf } from '../model/cluster.ts';
 import { backupArn, networkId } from '../model/ids.ts';
 import { MODE_TAG } from '../model/tags.ts';
+import { tenantHostsOf } from '../model/tenant-hosts.ts';
 import { certificationOf, hasExpired } from './certificates.ts';
 import { hsmProblem } from './hsm-problem.ts';
+import { machinesWithSecrets } from './saved-secrets.ts';
 
 /** Returns the API's `Cluster`. Its VPC and security group ids are synthetic. */
 export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster {
   const { account, region, id } = cluster;
   const initialized = cluster.initialization !== undefined && cluster.state !== 'INITIALIZE_IN_PROGRESS';
+  const [TenantHosts, SecretsOn] = [tenantHostsOf(cluster), machinesWithSecrets(cluster)];
   return {
     BackupPolicy: 'DEFAULT',
     BackupRetentionPolicy: { Type: 'DAYS', Value: String(cluster.retentionDays) },
@@ -32,6 +36,8 @@ export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster
     Certificates: certificatesOf(cluster, initialized, host),
     TagList: tagsOf(cluster),
     Mode: cluster.mode,
+    ...(TenantHosts.length > 0 && { TenantHosts }),
+    ...(SecretsOn.length > 0 && { SecretsOn }),
   };
 }
 

@@ -6,12 +6,13 @@
  * new key would be in the HSMs but not in that backup, and backups are never merged. This lasts until the
  * owner restores the key, or gives it up by scheduling its deletion.
  */
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { NeededKeys, StoreKey } from '@lockholm/kms';
 import type { CloudHsm } from '../dependencies.ts';
 import { findMissing, joinLists, listHsmKeys, mayHaveAny, readNeededKeys } from '../key-lists/compare.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
+import { restoreCommandOf } from '../model/tenant-hosts.ts';
 import { compareBackups, listBackups } from './hsm-backups.ts';
 
 export interface HsmKeys {
@@ -86,5 +87,5 @@ export async function hasRecoverableKeys(cluster: ClusterRecord, parts: CloudHsm
   return (await findKeySource(cluster, missing, parts)) !== undefined;
 }
 
-export const recoverableKeysAdvice = ({ id, region }: ClusterRecord): string =>
-  `The HSMs of ${id} lack KMS keys that can be recovered. Schedule the deletion of those keys, or restore them: ${restoreCommand(id, region)}`;
+export const recoverableKeysAdvice = (cluster: ClusterRecord): string =>
+  `The HSMs of ${cluster.id} lack KMS keys that can be recovered. Schedule the deletion of those keys, or restore them: ${restoreCommandOf(cluster)}`;

@@ -3,7 +3,12 @@
  * cluster's secrets are stored. The custody report uses this history.
  */
 
-import { SECRETS_TAG, secretsPlaces, WITH_HOLDER } from '@lockholm/base/aws/secrets-tag';
+import {
+  SECRETS_TAG,
+  type SecretsLocation,
+  secretsPlaces,
+  WITH_HOLDER,
+} from '@lockholm/base/aws/secrets-tag';
 import type { Tag } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { tagError } from '../errors.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
@@ -39,3 +44,7 @@ export function recordSecretsTag(
     );
   return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetHolder(cluster)) };
 }
+
+/** Returns the machines that have had the cluster's secrets since they were last declared to be elsewhere. */
+export const machinesWithSecrets = ({ secretsOn = {} }: ClusterRecord): readonly SecretsLocation[] =>
+  (['server', 'hsms'] as const).filter((place) => (secretsOn[place] ?? 0) > (secretsOn.elsewhere ?? 0));

@@ -3,6 +3,7 @@
 import { IN_RECOVERY_FOLDER, type SecretsPlace, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import { openStoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { ClusterRecord } from '../model/cluster.ts';
+import { tenantHostsOf } from '../model/tenant-hosts.ts';
 
 /**
  * Returns advice if the only known copy of the cluster's secrets is on the machine of the server or of the
@@ -24,6 +25,8 @@ export function describeUncopiedSecrets(
     Math.max(...sharing.flatMap(({ secretsOn }) => places.flatMap((place) => secretsOn?.[place] ?? [])));
   if (lastIn('elsewhere', IN_RECOVERY_FOLDER) > uncopiedSince) return undefined;
   const declare = secretsTagCommand(id, 'elsewhere', region);
+  if (tenantHostsOf(cluster).length > 0 && lastIn('server', 'hsms') > -Infinity)
+    return `The only known copy of the secrets of ${id} is on the machine of the server or of the HSMs. Move them to a removable disk, disconnect that, and run \`${declare}\`.`;
   const check = `${openStoreCommand(id, region)} --secrets COPY`;
   if (lastIn('server', 'hsms') < uncopiedSince)
     return `The recovery folder is not known to have the current unlock code and password of ${id}. Update its secrets file, and run \`${check}\` with that file. If you keep them in another place off this machine, run \`${declare}\` instead.`;

@@ -45,7 +45,9 @@ export function machineProblem(cluster: ClusterRecord, hsm: HsmRecord, hosts: Hs
   const usable = hosts.usableBy(cluster.account);
   if (isTenantMachine(location.machine)) {
     const own = usable.find(({ options }) => options.added?.id === location.machine);
-    return own ? notReached(own) : 'Its machine was removed. To add it again, start its service there.';
+    return own
+      ? notReached(own)
+      : 'Its machine was removed. To add it again, run there: lockholm init --as tenant-hsm-host';
   }
   const names = usable.map(({ machine }) => machine).join(', ');
   if (location.machine === undefined)

@@ -10,6 +10,7 @@ import type { Jurisdiction } from '@lockholm/custody-rules/jurisdictions';
 import type { Binding } from '@lockholm/keys/engine/protocol/binding';
 import { TENANT_MACHINE_PREFIX } from '@lockholm/keys/hsm-host/tenant-machine-id';
 import { isPublicAddress } from '@lockholm/kms';
+import type { CredentialOrigin } from '@lockholm/platform/auth/people';
 import { toAccountOfId } from '@lockholm/platform/database/charges';
 import { defineTable, settingTable } from '@lockholm/platform/database/table';
 
@@ -38,11 +39,22 @@ export interface TenantMachine {
   readonly providers?: readonly MachineProvider[];
   /** The machine's TLS pre-shared key, encrypted by an engine, in base64. */
   readonly token: string;
+  /** The credential with which the machine reports its address (machines/credential.ts), if it has one. */
+  readonly credential?: MachineCredential;
   /**
    * When the account marked the machine as lost. The row is kept, so that the machine is refused and the
    * custody report still attributes its history to the account.
    */
   readonly markedLost?: number;
+}
+
+export interface MachineCredential extends CredentialOrigin {
+  readonly id: string;
+  /** The SHA-256 of the credential, in hexadecimal. */
+  readonly hash: string;
+  /** The ARN of the caller that created it. `created` is in milliseconds since the epoch. */
+  readonly by: string;
+  readonly created: number;
 }
 
 /**
@@ -128,4 +140,4 @@ export const isAllowedAddress = (address: string, allowList: readonly string[]):
 
 /** Returns the message for an address that `isAllowedAddress` refuses. */
 export const notAllowed = (address: string): string =>
-  `The server may not connect to ${address}. Ask its operator to add that address to the setting hsm-allow-list.`;
+  `The server may not connect to ${address}. To allow that, its operator runs this on the server: lockholm admin set hsm-allow-list+=${address} --reload`;

@@ -5,7 +5,6 @@
  */
 
 import type { CreateHsmRequest, Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2';
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm, CloudHsmCall } from '../dependencies.ts';
@@ -27,6 +26,7 @@ import {
   type StoredCluster,
 } from '../model/cluster.ts';
 import { networkId, newId } from '../model/ids.ts';
+import { restoreCommandOf } from '../model/tenant-hosts.ts';
 import { clusterResource } from '../resources.ts';
 import { MAX_HSMS } from './shared/new-cluster.ts';
 
@@ -108,7 +108,7 @@ async function bootstrapOf(
   const whole = hsms.filter((hsm) => host.state(hsm.id) !== 'zeroized');
   if (whole.length > 0 && whole.every((hsm) => hsm.state === 'ACTIVE' && isDead(cluster, hsm, host)))
     throw invalidRequest(
-      `No HSM of ${id} can give its keys to a new HSM. To replace them: ${restoreCommand(id, cluster.region)}`,
+      `No HSM of ${id} can give its keys to a new HSM. To replace them: ${restoreCommandOf(cluster)}`,
     );
   if (whole.some((hsm) => hsm.state === 'ACTIVE')) return { beginning: 'join' };
   if (whole.length > 0)
@@ -124,7 +124,7 @@ async function bootstrapOf(
  * then choose, and this throws CloudHsmInvalidRequestException.
  */
 async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promise<HsmBackup> {
-  const { id, region } = cluster;
+  const { id } = cluster;
   const needed = await readNeededKeys(cluster, parts.keyStores);
   const backups = await listBackups(cluster, parts);
   const backup = await chooseBackup(cluster, backups, needed, parts);
@@ -135,15 +135,15 @@ async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promi
   const isComplete = backup.missing?.length === 0;
   if (!isComplete && (backup.missing !== undefined || backup.id !== backups[0]?.id))
     throw invalidRequest(
-      `No backup of ${id} that can be reached is known to have every KMS key. To choose one: ${restoreCommand(id, region)}`,
+      `No backup of ${id} that can be reached is known to have every KMS key. To choose one: ${restoreCommandOf(cluster)}`,
     );
   if (parts.images.isUnread || backup.passedOver !== undefined)
     throw invalidRequest(
-      `A newer backup of ${id} may exist that cannot be read now. To restore an earlier one: ${restoreCommand(id, region)}`,
+      `A newer backup of ${id} may exist that cannot be read now. To restore an earlier one: ${restoreCommandOf(cluster)}`,
     );
   if (backup.place.kind === 'image' && !isSentByServer(backup.place.image))
     throw invalidRequest(
-      `Only the owner of the HSMs' machine can read the newest backup of ${id}. To restore it: ${restoreCommand(id, region)}`,
+      `Only the owner of the HSMs' machine can read the newest backup of ${id}. To restore it: ${restoreCommandOf(cluster)}`,
     );
   return backup;
 }

@@ -1,5 +1,4 @@
 import type { DeleteHsmRequest } from '@lockholm/base/aws/shapes/cloudhsmv2';
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm } from '../dependencies.ts';
@@ -12,6 +11,7 @@ import { compareHsms } from '../lifecycle/missing-keys.ts';
 import { createBackupRow } from '../lifecycle/new-backup.ts';
 import { machineProblem } from '../machines/placement.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../model/cluster.ts';
+import { restoreCommandOf } from '../model/tenant-hosts.ts';
 import { clusterResource } from '../resources.ts';
 
 /** CloudHSM API reference, "DeleteHsm". An active cluster is backed up before the HSM is erased. */
@@ -76,7 +76,7 @@ async function requireDeletable(
   if (isServed && (await compareHsms(cluster, parts)).complete.length > 0) return 'needs-backup';
   const repair = state === 'locked' ? 'Unlock it first.' : 'First follow the advice in its StateMessage.';
   const next = isDead(cluster, hsm, host)
-    ? `To replace it: ${restoreCommand(cluster.id, cluster.region)}`
+    ? `To replace it: ${restoreCommandOf(cluster)}`
     : `${repair} To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`;
   throw invalidRequest(
     `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up. ${next}`,

@@ -22,6 +22,7 @@ import { compareHsms, hasRecoverableKeys, recoverableKeysAdvice } from '../lifec
 import { addressOf } from '../machines/addresses.ts';
 import type { ClusterRecord, HsmRecord } from '../model/cluster.ts';
 import { isAllowedAddress, isTenantMachine, notAllowed } from '../model/machine.ts';
+import { tenantHostsOf } from '../model/tenant-hosts.ts';
 
 export interface HsmEntry {
   readonly id: string;
@@ -69,6 +70,8 @@ export interface ClusterEntry extends AccountRegion {
   /** The id of the original cluster, which differs from `id` if this one was restored from a backup. */
   readonly family: string;
   readonly hsms: readonly HsmEntry[];
+  /** The addresses of the owner's machines that run the HSMs. */
+  readonly tenantHosts: readonly string[];
   /** The ids of deleted HSMs that are not erased yet, because their machine cannot be reached. */
   readonly lost: readonly string[];
 }
@@ -142,6 +145,7 @@ export class ClusterDirectory {
       },
       family,
       hsms: hsms.map((hsm) => this.#hsm(cluster, hsm)),
+      tenantHosts: tenantHostsOf(cluster),
       lost: cluster.lost?.map((hsm) => hsm.id) ?? [],
     };
   }

@@ -3,7 +3,7 @@
 import { flag, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { IN_RECOVERY_FOLDER } from '@lockholm/base/aws/secrets-tag';
 import { addressText } from '@lockholm/base/net/address';
-import { openStoreCommand, RENEW_COMMAND, restoreCommand } from '@lockholm/base/text/hsm-commands';
+import { RENEW_COMMAND } from '@lockholm/base/text/hsm-commands';
 import { digestFallbackTexts } from '@lockholm/base/wire/digest-fallback';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '@lockholm/kms';
 import type { CloudHsm } from '../dependencies.ts';
@@ -14,6 +14,7 @@ import { hsmProblem, isDead } from '../lifecycle/hsm-problem.ts';
 import { addressOf } from '../machines/addresses.ts';
 import { machineProblem } from '../machines/placement.ts';
 import type { ClusterRecord, HsmRecord } from '../model/cluster.ts';
+import { onHostsOf, restoreCommandOf, tenantHostsOf, unlockCommandOf } from '../model/tenant-hosts.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';
 
@@ -49,6 +50,8 @@ const cluster = structure(
      */
     CertificateExpires: text,
     Hsms: listOf(hsm),
+    /** The addresses of the owner's machines that run the HSMs. The secrets belong there, and not here. */
+    TenantHosts: listOf(text),
     /**
      * The ids of HSMs that were deleted while their machine could not be reached, and still have their keys.
      */
@@ -122,6 +125,7 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   Start: of.start,
   ...(of.initialization && { CertificateExpires: new Date(expiryOfCluster(of)).toISOString() }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
+  TenantHosts: tenantHostsOf(of),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
   LostHsms: of.lost?.flatMap(({ id, markedLost }) => (markedLost === undefined ? [] : id)) ?? [],
   ...((of.secretsOn?.[IN_RECOVERY_FOLDER] ?? 0) > (of.secretsOn?.elsewhere ?? 0) && {
@@ -139,7 +143,7 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
     State: parts.host.state(each.id) ?? 'unknown',
     ...(fallback && { DigestFallback: digestFallbackTexts[fallback] }),
     ...(problem !== undefined && { Problem: problem.message }),
-    ...(command !== undefined && { Command: command }),
+    ...(command !== undefined && { Command: onHostsOf(of, command) }),
   };
 }
 
@@ -193,7 +197,7 @@ function storeAdvice(
     return {
       Problem:
         'The certificate of its cluster has expired, so its keys cannot be used until that is renewed.',
-      Command: `${RENEW_COMMAND} --cluster-id ${of.id}`,
+      Command: onHostsOf(of, `${RENEW_COMMAND} --cluster-id ${of.id}`),
     };
   if (state === 'FAILED')
     return {
@@ -210,10 +214,11 @@ function storeAdvice(
 
 /** Returns the command that gives a cluster an HSM that serves. */
 function reviveCommand(of: ClusterRecord, parts: CloudHsm): string | undefined {
-  const { id, region, hsms } = of;
-  if (hsms.some((each) => awaitsUnlockCode(of, each, parts.host))) return openStoreCommand(id, region);
+  const { hsms } = of;
+  if (hsms.some((each) => awaitsUnlockCode(of, each, parts.host))) return unlockCommandOf(of);
   const isGone = (each: HsmRecord) =>
     isDead(of, each, parts.host) || machineProblem(of, each, parts.host) !== undefined;
-  if (hsms.length === 0 || hsms.some(isGone)) return restoreCommand(id, region);
-  return hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
+  if (hsms.length === 0 || hsms.some(isGone)) return restoreCommandOf(of);
+  const command = hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
+  return command && onHostsOf(of, command);
 }

@@ -32,10 +32,12 @@ const cluster = structure(
      */
     FirstKey: text,
     Hsms: listOf(hsm),
+    /** The addresses of the owner's machines that run the HSMs. Absent if there are none. */
+    TenantHosts: listOf(text),
     /** The HSMs that were removed from the cluster without being erased. Absent if there are none. */
     LostHsmIds: listOf(text),
   },
-  ['FirstKey', 'LostHsmIds'],
+  ['FirstKey', 'TenantHosts', 'LostHsmIds'],
 );
 
 const output = structure({ Clusters: listOf(cluster) });
@@ -53,7 +55,7 @@ export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) 
     },
   });
 
-const shown = ({ id, account, region, state, start, firstKey, hsms, lost }: ClusterEntry) => ({
+const shown = ({ id, account, region, state, start, firstKey, hsms, tenantHosts, lost }: ClusterEntry) => ({
   ClusterId: id,
   AccountId: account,
   Region: region,
@@ -67,5 +69,6 @@ const shown = ({ id, account, region, state, start, firstKey, hsms, lost }: Clus
     ...(each.state !== undefined && { State: each.state }),
     ...(each.identity !== '' && { Identity: each.identity }),
   })),
+  ...(tenantHosts.length > 0 && { TenantHosts: tenantHosts }),
   ...(lost.length > 0 && { LostHsmIds: lost }),
 });

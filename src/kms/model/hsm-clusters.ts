@@ -44,6 +44,8 @@ export interface HsmCluster {
    */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
+  /** The addresses of the owner's machines that run the HSMs, if any. */
+  readonly tenantHosts?: readonly string[];
   /** Whether the cluster's keys are in a hardware HSM, which may be slow. */
   readonly hasDevice?: boolean;
   /**

@@ -3,6 +3,7 @@
  * ignores policies, which differ by caller.
  */
 
+import type { Cluster } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { KeyUsability } from '@lockholm/base/aws/shapes/lockholm';
 import {
   commandIn,
@@ -62,10 +63,12 @@ const STORE_ADVICE = 'Ask an administrator of the key’s custom key store.';
 export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Promise<boolean>) {
   const stores = new Map<string, ReturnType<typeof checkStore>>();
 
-  async function checkStore(store: NonNullable<StoredKey['store']>) {
+  async function checkStore(store: NonNullable<StoredKey['store']>): Promise<StoreState> {
     const found = await findStoreFault(store, parts).catch(ignoreDamage);
-    const { fault, missing } = found ?? { fault: unusable('damaged records', 'Tell the server’s operator.') };
-    if (fault?.kind !== 'unusable') return { missing };
+    const { fault, ...ofCluster } = found ?? {
+      fault: unusable('damaged records', 'Tell the server’s operator.'),
+    };
+    if (fault?.kind !== 'unusable') return { ...ofCluster, fault: undefined };
     return { fault: (await mayInspectStores()) ? fault : unusable(fault.reason, STORE_ADVICE) };
   }
 
@@ -74,9 +77,9 @@ export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Pr
     const state = stateOf(key, parts.clock.now());
     const own = faultsByState[state](value);
     if (store === undefined || (own && state !== 'Unavailable')) return own;
-    const { fault, missing } = await stores.getOrInsertComputed(store.id, () => checkStore(store));
-    if (store.type !== 'AWS_CLOUDHSM' || !missing?.has(value.id)) return fault ?? own;
-    const lacked = missingKeyFault(store.clusterId, store.region);
+    const { fault, missing, cluster } = await stores.getOrInsertComputed(store.id, () => checkStore(store));
+    if (cluster === undefined || !missing?.has(value.id)) return fault ?? own;
+    const lacked = missingKeyFault(cluster, store.region);
     return (await mayInspectStores()) ? lacked : unusable(lacked.reason, STORE_ADVICE);
   }
 
@@ -87,10 +90,17 @@ export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Pr
   };
 }
 
+/** The fault of a key store, its cluster, and the ids of the keys that the HSMs lack. */
+interface StoreState {
+  readonly fault: Fault | undefined;
+  readonly cluster?: Cluster;
+  readonly missing?: ReadonlySet<string | undefined>;
+}
+
 async function findStoreFault(
   store: NonNullable<StoredKey['store']>,
   { kms, cloudHsm }: UsabilityParts,
-): Promise<{ fault: Fault | undefined; missing?: ReadonlySet<string | undefined> }> {
+): Promise<StoreState> {
   const entry = await describeStore(store, kms);
   if (store.type !== 'AWS_CLOUDHSM') return { fault: storeFault(entry, undefined, store.region) };
   // KMS finds no cluster during a restore drill, or if the cluster was deleted.
@@ -98,8 +108,12 @@ async function findStoreFault(
     (await kms.clusters.find(store, store.clusterId)) &&
     (await cloudHsm.clusters.get(store, store.clusterId));
   if (cluster === undefined) return { fault: noClusterFault };
-  const fault = storeFault(entry, describeCluster(cluster.value, cloudHsm.host), store.region);
-  return { fault, missing: new Set(entry.MissingKeys?.map(({ KeyId }) => KeyId)) };
+  const described = describeCluster(cluster.value, cloudHsm.host);
+  return {
+    fault: storeFault(entry, described, store.region),
+    cluster: described,
+    missing: new Set(entry.MissingKeys?.map(({ KeyId }) => KeyId)),
+  };
 }
 
 /** Returns why a key cannot be used, for the custody report. Undefined if it can, or does not exist. */

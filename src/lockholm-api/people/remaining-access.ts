@@ -7,10 +7,13 @@
  * then ask the operator to end all sessions. Each finding is a `TheftItem`, the format that the checklist
  * after a theft also uses.
  */
+
 import type { TheftItem } from '@lockholm/base/aws/shapes/lockholm';
 import type { AccountId } from '@lockholm/base/ids';
 import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
+import { REPLACE_MACHINE_CREDENTIAL } from '@lockholm/base/text/hsm-commands';
 import { shellCommand as sh } from '@lockholm/base/text/printable';
+import { listMachineCredentials } from '@lockholm/cloudhsm';
 import { entityArn, userOrRoleTable, userTable } from '@lockholm/platform/auth/directory/entity';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
@@ -64,6 +67,22 @@ export async function describeOtherKeys(
       Steps: ['aws iam generate-credential-report', 'aws iam get-credential-report'],
     });
   return items;
+}
+
+/**
+ * Describes the credentials of the account's HSM machines. Offboarding ends none of them, because the machine
+ * could then not report a new address.
+ */
+export async function describeMachineCredentials(
+  rows: Rows,
+  account: AccountId,
+): Promise<readonly TheftItem[]> {
+  return (await listMachineCredentials(rows, account)).map(({ machine: { value }, credential }) => ({
+    Kind: 'access-key',
+    Name: credential.id,
+    Why: `Credential of the HSM machine ${value.host}, created ${dayOf(credential.created)} by ${credential.by}. It can only report the address of that machine.`,
+    Steps: [`On that machine, run: ${REPLACE_MACHINE_CREDENTIAL}`],
+  }));
 }
 
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10);

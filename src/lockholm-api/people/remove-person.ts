@@ -31,7 +31,12 @@ import {
   type LongTermKey,
   originOf,
 } from './long-term-keys.ts';
-import { describeOtherKeys, findInternalTrust, REMAINING_SESSIONS } from './remaining-access.ts';
+import {
+  describeMachineCredentials,
+  describeOtherKeys,
+  findInternalTrust,
+  REMAINING_SESSIONS,
+} from './remaining-access.ts';
 
 type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse' | 'authorizer'>;
 const operation = operationsOf<typeof model, RemovalParts>();
@@ -93,13 +98,15 @@ export const removePerson = operation('RemovePerson', {
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];
     const remaining = found.keys.filter((key) => key.isActive && !isOfPerson(key));
     const otherKeys = await describeOtherKeys(parts, remaining).catch(ignoreDamage);
+    const ofMachines = await describeMachineCredentials(rows, account).catch(ignoreDamage);
     const permissions = await listPermissions(parts, call, stored.value).catch(ignoreDamage);
-    const isComplete = found.isComplete && otherKeys !== undefined && permissions !== undefined;
+    const isComplete = found.isComplete && ![otherKeys, ofMachines, permissions].includes(undefined);
     const output = {
       Person: summaryOf(Id, stored.value),
       Keys: await describeKeys(parts, own, ended, Keep),
       Permissions: [
         ...(otherKeys ?? []),
+        ...(ofMachines ?? []),
         ...(permissions ?? []),
         ...(isComplete ? [] : [INCOMPLETE]),
         REMAINING_SESSIONS,

@@ -1,6 +1,6 @@
 /**
  * Finds and deletes the long-term credentials of an account that the attacker may know after a theft of the
- * server: access keys, and the credentials of external key store (XKS) proxies.
+ * server: access keys, and the credentials of external key store (XKS) proxies and of HSM machines.
  *
  * They are deleted and not deactivated, because anything that sets a key's status would undo a deactivation.
  * Terraform, for example, activates an inactive key to correct drift.
@@ -8,6 +8,7 @@
 
 import type { DeletedCredential } from '@lockholm/base/aws/shapes/lockholm';
 import type { JsonObject } from '@lockholm/base/text/json';
+import { endMachineCredential, type HeldCredential, listMachineCredentials } from '@lockholm/cloudhsm';
 import type { AccessKey } from '@lockholm/platform/auth/access-keys';
 import type { Account } from '@lockholm/platform/auth/accounts';
 import { deletionRecords } from '@lockholm/platform/auth/deleted-access-keys';
@@ -43,10 +44,18 @@ export async function planDeletion(
 ): Promise<{ readonly deleted: readonly DeletedCredential[]; readonly change: RowsChange }> {
   const keys = await findStolenAccessKeys(rows, theft, [account]);
   const ofProxies = await findStolenProxyCredentials(rows, theft, account.id);
+  const ofMachines: HeldCredential[] = [];
+  for (const held of await listMachineCredentials(rows, account.id))
+    if (!(await derivesFromRecoveryKey(rows, theft, account.id, held.credential))) ofMachines.push(held);
   return {
     deleted: [
       ...(await Array.fromAsync(keys, (key) => describeKey(rows, key))),
       ...ofProxies.map(({ id, value }) => ({ AccessKeyId: id, WasActive: true, ProxyArn: proxyArn(value) })),
+      ...ofMachines.map(({ credential, machine }) => ({
+        AccessKeyId: credential.id,
+        WasActive: true,
+        MachineAddress: machine.value.host,
+      })),
     ],
     change: joinChanges(
       await accessKeyDeletion(keys, new Directory(rows)),
@@ -57,6 +66,7 @@ export async function planDeletion(
           )
         : {},
       await revocationOf(rows, ofProxies),
+      ofMachines.map(endMachineCredential),
     ),
   };
 }

@@ -28,12 +28,21 @@ export class AwsJson implements Protocol {
   readonly authenticator: Authenticator;
   readonly #routes = new Map<string, Route>();
 
-  /** `services` is keyed by target prefix, such as `TrentService`. `maxValues` overrides `MAX_VALUES`. */
-  constructor(authenticator: Authenticator, services: ReadonlyMap<string, Service>, maxValues?: number) {
+  /**
+   * `services` is keyed by target prefix, such as `TrentService`. `maxValues` overrides `MAX_VALUES`.
+   * `unsigned` has the operations that accept no signature, with their own authenticators.
+   */
+  constructor(
+    authenticator: Authenticator,
+    services: ReadonlyMap<string, Service>,
+    maxValues?: number,
+    unsigned?: ReadonlyMap<Service, ReadonlyMap<string, Authenticator>>,
+  ) {
     this.authenticator = authenticator;
     for (const [prefix, service] of services) {
       for (const bound of bindOperations(service)) {
-        const route = jsonRoute(bound, CONTENT_TYPE, maxValues);
+        const own = unsigned?.get(service)?.get(bound.operation.name);
+        const route = { ...jsonRoute(bound, CONTENT_TYPE, maxValues), ...(own && { authenticator: own }) };
         // Accept the prefix with and without its namespace. botocore sends CloudTrail's prefix with its
         // namespace, and the SDKs that Smithy generates send it without.
         for (const form of [prefix, prefix.split('.').at(-1)])

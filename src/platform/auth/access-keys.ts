@@ -63,9 +63,9 @@ export const SESSION_ID_PREFIX = 'ASIALK';
 
 /**
  * Returns an id in AWS's format: 20 characters, of which those after the prefix are random base32. The prefix
- * XKSA is for an XKS proxy.
+ * XKSA is for an XKS proxy, and HSMA for a tenant's HSM machine.
  */
-export function newAccessKeyId(prefix: 'AKIA' | 'XKSA' | typeof SESSION_ID_PREFIX = 'AKIA'): string {
+export function newAccessKeyId(prefix: 'AKIA' | 'XKSA' | 'HSMA' | typeof SESSION_ID_PREFIX = 'AKIA'): string {
   let id: string = prefix;
   while (id.length < ID_LENGTH) id += BASE32[randomBelow(BASE32.length)];
   return id;

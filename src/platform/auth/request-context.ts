@@ -92,6 +92,7 @@ const principalTypes: Readonly<Record<Call['caller']['type'], string>> = {
   Operator: 'Operator',
   AWSService: 'AWSService',
   XksProxy: 'XksProxy',
+  HsmMachine: 'HsmMachine',
 };
 
 /** Whether the request has no AWS credentials, as when it exchanges a web identity token. */

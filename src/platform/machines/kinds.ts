@@ -156,10 +156,11 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     enrollment: 'profile',
     perServer: 'several',
     checks: [...commonChecks, 'account', 'hsm-backup'],
-    secrets: 'It sees the keys of its unlocked HSMs, its own seal, and the access key of its profile.',
+    secrets:
+      'It sees the keys of its unlocked HSMs, its own seal, and a credential that can only report its address.',
     loss: 'Its loss costs no KMS key while you have the secrets of its key stores.',
     theft:
-      'Anyone who steals it gains the keys of its HSMs that unlock automatically, the access key, and any secrets left on it.',
+      'Anyone who steals it gains the keys of its HSMs that unlock automatically, and any secrets left on it.',
     markLost: 'yes',
     remove: 'yes',
     revokeAccess: STOP_HSMS,

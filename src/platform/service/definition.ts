@@ -80,6 +80,8 @@ type ProtocolChoice<Started> =
   | 'json'
   | 'cbor'
   | 'query'
+  /** The JSON protocol, with operations that have authenticators of their own, by name. */
+  | { unsignedJson(started: Started): ReadonlyMap<string, Authenticator> }
   /** The query protocol, with operations that are authenticated by their input. */
   | { unsignedQuery(started: Started): NonNullable<QueryService['unsigned']> }
   /**

@@ -81,6 +81,7 @@ export class ServiceHost {
     const byTarget = { json: new Map<string, Service>(), cbor: new Map<string, Service>() };
     const query: QueryService[] = [];
     const own: Protocol[] = [];
+    const unsignedJson = new Map<Service, ReadonlyMap<string, Authenticator>>();
     for (const { definition, service, started } of this.running) {
       const { targetPrefix, xmlNamespace = '', apiVersion } = definition.model.metadata;
       for (const choice of definition.protocols) {
@@ -88,11 +89,14 @@ export class ServiceHost {
         else if (typeof choice === 'string')
           byTarget[choice].set(assertDefined(targetPrefix, 'target prefix'), service);
         else if ('own' in choice) own.push(choice.own(service, signatures, started));
-        else query.push({ service, xmlNamespace, apiVersion, unsigned: choice.unsignedQuery(started) });
+        else if ('unsignedJson' in choice) {
+          byTarget.json.set(assertDefined(targetPrefix, 'target prefix'), service);
+          unsignedJson.set(service, choice.unsignedJson(started));
+        } else query.push({ service, xmlNamespace, apiVersion, unsigned: choice.unsignedQuery(started) });
       }
     }
     return [
-      new AwsJson(signatures, byTarget.json, jsonValues),
+      new AwsJson(signatures, byTarget.json, jsonValues, unsignedJson),
       new RpcV2Cbor(signatures, byTarget.cbor),
       new AwsQuery(signatures, query),
       ...own,

@@ -8,7 +8,7 @@ import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
-import { describeCluster } from '../../../src/cli/hsm-client/cluster.ts';
+import { describeCluster } from '../../../src/cli/hsm-client/cluster-description.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { blockWith } from '../../support/documents.ts';
 import { waitFor } from '../../support/polling.ts';

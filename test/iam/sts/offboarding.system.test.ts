@@ -94,7 +94,7 @@ await call(undefined, 'iam:CreateOpenIDConnectProvider', {
   ClientIDList: ['lockholm'],
 });
 const inStaff = trustOf({ 'ForAnyValue:StringEquals': { [`${NAME}:groups`]: 'staff' } });
-await createRole('staff', [inStaff], [...WORK, 'iam:CreateAccessKey', 'lockholm:AddHsmMachine']);
+await createRole('staff', [inStaff], [...WORK, 'iam:CreateAccessKey']);
 await createRole('worker', [TRUST], WORK);
 const auditor = await createUser('auditor', ['lockholm:ListEvents', 'lockholm:CountEvents']);
 
@@ -188,12 +188,6 @@ test('a token as Entra ID issues it is refused with the setting to change', asyn
     assert.match(message, /Entra ID.*sign-in-claim=preferred_username/);
     assert.doesNotMatch(message, /Verify it/);
   }
-});
-
-test('an SSO profile cannot add an HSM machine, and the error names a profile that can', async () => {
-  const input = { HostId: 'a'.repeat(32), Address: '127.0.0.1', Port: 2220, Key: 'a'.repeat(64) };
-  const { text } = await send('lockholm:AddHsmMachine', input, { credentials: await signIn('ana') });
-  assert.match(text, /AccessDenied.*SSO.*access key of an IAM user/);
 });
 
 test('the printed steps end a self-renewing session from a key that the removed person had seen', async () => {

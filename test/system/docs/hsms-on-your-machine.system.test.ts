@@ -2,6 +2,7 @@
  * A tenant joins a server with TLS, and follows docs/kms/on-premises-hsms.md. The tests run in their
  * order.
  */
+
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
@@ -14,10 +15,11 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { type HsmMachine, spawnHsmMachine } from '../../support/hsm-machine.ts';
+import { ADD_HOST, createStore } from '../../support/on-premises-guide.ts';
 import { waitFor, waitForSuccess } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
@@ -59,7 +61,6 @@ async function shell(script: string): Promise<string> {
   return stdout;
 }
 const DATA = 'lockholm-hsms/data';
-const [setUp = '', commands = ''] = shellBlocks('docs/kms/on-premises-hsms.md');
 /** Runs the command of the unit that `init` has written. */
 function startHost(): Promise<HsmMachine> {
   const [, words = ''] =
@@ -81,11 +82,13 @@ test('one file gives aws and lockholm a profile with the endpoint, the CA and th
 });
 
 test('the tenant gets a key in HSMs on the machine that it added, which then cannot be removed', async () => {
-  await shell(`${setUp.trim()} --listen ${hostAddress}`);
+  await shell(`${ADD_HOST} --listen ${hostAddress}`);
   assert.deepEqual(readdirSync(path('lockholm-secrets')), ['lockholm.yaml', 'recovery-key.txt']);
   machine = await startHost();
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
-  const output = await shell(`${commands}\nls ${DATA}/hsm`);
+  const output = await shell(
+    `${createStore('SECRETS-FOLDER')}\nlockholm machine list --profile shop\nls ${DATA}/hsm`,
+  );
   assert.match(output, /connected\n +added by .*\n +on your own premises\nhsm-\w+\nhsm-\w+\n$/);
   await shell(/aws cloudhsmv2 tag-resource .*/.exec(output)?.[0] ?? assert.fail(output));
   const MachineId = (await listed())[0]?.MachineId ?? '';
@@ -129,7 +132,7 @@ test('taking the network off the allow-list disconnects the host and its HSMs', 
   await waitFor('the key to fail', () => encrypt().then(() => undefined, String));
 });
 
-test('a host that restarts with a new key while the server is down keeps its HSMs', async () => {
+test('a host that gets a new key while the server is down keeps its HSMs, once init has enrolled it again', async () => {
   await allow('127.0.0.0/8');
   await callOperator(data, 'ReloadSettings', {});
   await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
@@ -137,6 +140,7 @@ test('a host that restarts with a new key while the server is down keeps its HSM
   await rm(path(`${DATA}/hsm-host-key`));
   machine = await startHost();
   server = await start();
+  await shell(ADD_HOST);
   await waitFor('a locked HSM', async () => {
     const { Clusters } = await (await tenant()).call(cloudhsm, 'DescribeClusters', {});
     return Clusters?.[0]?.Hsms?.find(({ StateMessage }) => StateMessage?.includes('unlock'));

@@ -1,13 +1,15 @@
 /**
- * Runs docs/kms/on-premises-hsms.md across a slow and lossy network. The tenant's HSM host is behind a NAT
+ * Runs docs/kms/on-premises-hsms.md as a tenant, across a slow and lossy network. The HSM host is behind a NAT
  * router, and its owner is not root. The server and the tenant's application each have a machine on the
  * router's public side. Every `lockholm` command that sets up or repairs the host comes from the guide, or
  * from the output of another command, with `--yes` in place of a confirmation. The tests run in their order.
  */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { blockWith, type Run } from '../../support/documents.ts';
+import type { Run } from '../../support/documents.ts';
 import { createNetwork, type Machine, type RunOptions, requireMachines } from '../../support/machines.ts';
+import { ADD_HOST, createStore, forTenant } from '../../support/on-premises-guide.ts';
 import { waitFor } from '../../support/polling.ts';
 import { printedCommand } from '../../support/printed-commands.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -16,7 +18,6 @@ import { DELAY_MS, LOSS_PERCENT, Router } from './router.ts';
 
 await requireMachines();
 await requirePrograms('nft', 'ping', 'wirefilter');
-const GUIDE = 'docs/kms/on-premises-hsms.md';
 const SECRETS = '/media/secrets';
 const HOST_PORT = 2220;
 const HSM_PORTS = '2221-2229';
@@ -71,7 +72,6 @@ async function withSecrets(work: () => Promise<string>): Promise<string> {
   return output;
 }
 
-const fromGuide = (words: string): string => blockWith(GUIDE, words).replace('SECRETS-FOLDER', SECRETS);
 /** The option that the guide adds to `init` behind NAT. */
 const ADDRESS = '--address office.example.com';
 
@@ -127,7 +127,7 @@ async function awaitRecovery(): Promise<void> {
 /** Asserts that the HSMs and the backup have every KMS key, and that neither side reports a problem. */
 async function assertHealthy(): Promise<void> {
   await readAll();
-  await withSecrets(() => asOwner(fromGuide('key-store drill')));
+  await withSecrets(() => asOwner(forTenant('key-store drill')));
   await asOwner(DOCTOR);
   await server.run('lockholm status --check');
 }
@@ -163,9 +163,9 @@ test('the guide sets up the host and a key store', async () => {
   await application.run('lockholm login shop.join --trust-sender');
   await importJoinFile();
 
-  await asOwner(`${fromGuide('init --as tenant-hsm-host --profile')} ${ADDRESS}`);
-  const created = await withSecrets(() => asOwner(fromGuide('key-store create')));
-  assert.match(created, /\bconnected\n/);
+  await asOwner(`${ADD_HOST} ${ADDRESS}`);
+  await withSecrets(() => asOwner(createStore(`${SECRETS}/lockholm`)));
+  await awaitMachines('connected');
   await application.run('mkdir written; aws s3 mb s3://papers', APPLICATION);
   await storeUnder('papers');
   await assertHealthy();
@@ -183,7 +183,7 @@ test('the router translates addresses, and has no hairpin NAT', async () => {
 });
 
 test('the provider and its government can use the key, but cannot obtain it', async () => {
-  await asOwner(fromGuide('custody declare'));
+  await asOwner('lockholm custody declare --jurisdiction DE --profile shop');
   await application.run('lockholm key create ordinary', APPLICATION);
   for (const who of ['provider', 'US government'])
     for (const [key, level] of Object.entries({ papers: 'until-revoked', ordinary: 'permanently' })) {
@@ -268,7 +268,7 @@ test('a new machine replaces a lost one, with the key that was created last', as
   await host.destroy();
   await startHost();
   await importJoinFile();
-  await withSecrets(() => asOwner(`${fromGuide('--restore')} ${ADDRESS} --yes`));
+  await withSecrets(() => asOwner(`${forTenant('--restore')} ${ADDRESS} --yes`));
   await awaitMachines('connected', 'marked-lost');
   await write('after-replacement');
   await assertHealthy();

@@ -2,11 +2,13 @@
  * Runs docs/deployment/multi-tenancy.md, and the checks of troubleshooting.md, from the package, on a
  * machine with systemd and separate disks. The tenant has a second machine. The tests run in their order.
  */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
 import { sectionBlocks, shellBlocks } from '../../support/documents.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
+import { ADD_HOST, createStore } from '../../support/on-premises-guide.ts';
 import { logIn } from './hosts.ts';
 
 await requireMachines();
@@ -98,7 +100,6 @@ test('in fifteen more, a tenant has a key in its own HSMs, an order is carried o
     commands += script.match(/\blockholm /g)?.length ?? 0;
     return script;
   };
-  const [host = '', useHsms = ''] = shellBlocks('docs/kms/on-premises-hsms.md');
   const [terms = '', order = '', unpack = ''] = sectionBlocks(
     'docs/audit/multi-party-approval.md',
     'Legal orders',
@@ -111,9 +112,10 @@ test('in fifteen more, a tenant has a key in its own HSMs, an order is carried o
   // The tenant gets nothing from the operator but this file.
   await server.copyTo(tenant, 'shop.join');
   await tenant.run(counted(`code=${code}\n${joinServer}`));
-  await tenant.run(counted(host), await logIn(tenant, 'root'));
+  await tenant.run(counted(ADD_HOST), await logIn(tenant, 'root'));
   await tenant.run(
-    counted(`${useHsms}
+    counted(`${createStore('secrets')}
+    lockholm machine list --profile shop
     export AWS_PROFILE=shop
     echo 'attack at dawn' > letter
     aws s3 mb s3://mail

@@ -2,10 +2,12 @@
  * The units that we ship run under a real systemd, with the commands of their guides. The tests run in their
  * order.
  */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { shellBlocks } from '../../support/documents.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
+import { ADD_HOST } from '../../support/on-premises-guide.ts';
 import { logIn, startHost } from './hosts.ts';
 
 await requireMachines();
@@ -94,8 +96,7 @@ test('a host of HSMs that has run by hand keeps its cluster as a service', async
     mkdir cluster; cd cluster
     AWS_PROFILE=shop bash /opt/lockholm/examples/hsm/create-cluster.sh
     systemctl stop host`);
-  const setUp = blockWith('docs/kms/on-premises-hsms.md', '--provider');
-  await hsms.run(`${setUp.trim()} --data hsms`, await logIn(hsms, 'root'));
+  await hsms.run(`${ADD_HOST} --data hsms`, await logIn(hsms, 'root'));
   await hsms.waitFor(UNLOCK);
 });
 

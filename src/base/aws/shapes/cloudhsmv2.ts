@@ -130,6 +130,8 @@ export interface Cluster {
   readonly SubnetMapping?: Readonly<Record<string, string>> | undefined;
   readonly TagList?: readonly Tag[] | undefined;
   readonly VpcId?: string | undefined;
+  readonly TenantHosts?: readonly string[] | undefined;
+  readonly SecretsOn?: readonly string[] | undefined;
 }
 
 export interface CreateClusterResponse {
@@ -482,6 +484,8 @@ const externalSubnetMapping: Shape = { type: 'map', key: externalAz, value: subn
 
 const vpcId: Shape = { type: 'string', pattern: 'vpc-[0-9a-fA-F]' };
 
+const strings: Shape = { type: 'list', member: string };
+
 const cluster: StructureShape = {
   type: 'structure',
   members: {
@@ -503,6 +507,8 @@ const cluster: StructureShape = {
     SubnetMapping: externalSubnetMapping,
     TagList: tagList,
     VpcId: vpcId,
+    TenantHosts: strings,
+    SecretsOn: strings,
   },
   required: [],
 };
@@ -590,8 +596,6 @@ const deleteResourcePolicyResponse: StructureShape = {
 };
 
 const field: Shape = { type: 'string', pattern: '[a-zA-Z0-9_-]+' };
-
-const strings: Shape = { type: 'list', member: string };
 
 const filters: Shape = { type: 'map', key: field, value: strings, max: 30 };
 

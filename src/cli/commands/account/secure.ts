@@ -15,6 +15,7 @@ import { messageOf } from '@lockholm/base/errors';
 import { isWithin } from '@lockholm/base/files/disks';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { readCredentialFile } from '@lockholm/base/files/text-file';
+import { REPLACE_MACHINE_CREDENTIAL } from '@lockholm/base/text/hsm-commands';
 import { printable, shellCommand as sh, unpadded } from '@lockholm/base/text/printable';
 import { MOVE_CREDENTIALS } from '@lockholm/custody-rules/seal-steps';
 import type { ProfileKey } from '@lockholm/operator/accounts/aws-files';
@@ -117,7 +118,8 @@ async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly 
 }
 
 /**
- * Returns the commands that give a new credential to each IAM user and XKS proxy that has lost an active one.
+ * Returns the commands that give a new credential to each IAM user, XKS proxy and HSM machine that has lost an
+ * active one.
  */
 function replacementLines(deleted: readonly model.DeletedCredential[], options: Options): readonly string[] {
   const active = deleted.filter(({ WasActive }) => WasActive);
@@ -135,6 +137,14 @@ function replacementLines(deleted: readonly model.DeletedCredential[], options: 
         `  ${withTarget(sh`lockholm xks rotate ${name} --region ${region}`, options)}`,
       ];
     }),
+    ...active.flatMap(({ MachineAddress }) =>
+      MachineAddress === undefined
+        ? []
+        : [
+            `The HSM machine ${MachineAddress} needs a new credential. Run this there:`,
+            `  ${REPLACE_MACHINE_CREDENTIAL}`,
+          ],
+    ),
   ];
 }
 
@@ -252,10 +262,10 @@ async function replaceCredentials(
 async function renewProfiles(
   api: ApiClient,
   { credentials }: Profile,
-  { AccessKeyId, WasActive, UserName, ProxyArn }: model.DeletedCredential,
+  { AccessKeyId, WasActive, UserName, ProxyArn, MachineAddress }: model.DeletedCredential,
   options: Options,
 ): Promise<boolean> {
-  if (!WasActive || ProxyArn !== undefined) return false;
+  if (!WasActive || (ProxyArn ?? MachineAddress) !== undefined) return false;
   const { files } = await findFiles(options, AccessKeyId);
   if (files.length === 0) return false;
   const key = UserName === undefined ? credentials : await createUserKey(api, UserName);

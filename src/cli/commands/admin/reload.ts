@@ -21,18 +21,22 @@ export function registerReload(program: Command): void {
   addServerOptions(withRequestOptions(command)).action(async ({ data, config, json, ...options }) => {
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ApproveSettings', {}, options)) return;
-    const file = findSettingsFile(config);
-    if (file !== undefined) {
-      // Ignore a failure here, because the reload may be what fixes a server that cannot report its status.
-      const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
-      if (status !== undefined) await requireSameFile(file, status.SettingsFile);
-    }
-    const reloaded = await callOperator(data, 'ReloadSettings', {});
-    if (reloaded.Changed.includes('on-demand-backups')) await awaitSandbox(data);
-    if (json) printJson(reloaded);
-    else print(textOf(reloaded));
-    await requireSameFile(file, reloaded.SettingsFile);
+    await reloadServer(data, findSettingsFile(config), json);
   });
+}
+
+/** Reloads the server on `data`, and prints the result. Rejects with a Failure unless it reads `file`. */
+export async function reloadServer(data: string, file: string | undefined, isJson = false): Promise<void> {
+  if (file !== undefined) {
+    // Ignore a failure here, because the reload may be what fixes a server that cannot report its status.
+    const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+    if (status !== undefined) await requireSameFile(file, status.SettingsFile);
+  }
+  const reloaded = await callOperator(data, 'ReloadSettings', {});
+  if (reloaded.Changed.includes('on-demand-backups')) await awaitSandbox(data);
+  if (isJson) printJson(reloaded);
+  else print(textOf(reloaded));
+  await requireSameFile(file, reloaded.SettingsFile);
 }
 
 const RESTART_WAIT_MS = 60_000;

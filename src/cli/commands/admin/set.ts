@@ -1,6 +1,7 @@
 /** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
 
 import { dirname } from 'node:path';
+import { listOf } from '@lockholm/base/text/comma-list';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { loadSettings, type Settings } from '@lockholm/settings/settings';
 import { writtenRows } from '@lockholm/settings/table';
@@ -8,13 +9,14 @@ import type { Command } from 'commander';
 import { findFileToChange } from '../../client/file-to-change.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';
-import { setMachines } from '../../installation/machine-settings.ts';
+import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
 import { requirePrivateFile } from '../../setup/proxy.ts';
 import { commandsForNewFolders } from '../../setup/service.ts';
-import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { reloadServer } from './reload.ts';
 
 /** Registers `admin set`. `lockholm doctor` suggests this command to fix a setting. */
 export function registerSet(admin: Command): void {
@@ -26,18 +28,21 @@ export function registerSet(admin: Command): void {
     )
     .argument(
       '<name=value...>',
-      'the settings to change, such as log-level=debug; paths are relative to the configuration file',
+      'the settings to change, such as log-level=debug; hsm-allow-list+=NETWORK adds to that list; paths are relative to the configuration file',
     )
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .action(async (pairs, { config }) => {
+    .option('--reload', 'also make the running server reload the file')
+    .action(async (pairs, { config, reload }) => {
       const path = await findFileToChange({ config }, process.env);
       const file = await DeclarationsFile.open(path);
-      const changes = pairs.map(parseChange);
+      const changes = pairs.map((pair) => parseChange(pair, file));
       const settings = validateChanges(path, file.isNew, changes);
       const before = file.isNew ? undefined : readAsRestored(path, path);
       await writeChanges(file, changes, settings);
-      showHowToApply(file, changes, settings);
+      const canReload = showHowToApply(file, changes, settings, reload === true);
       if (before?.recoveryFolder) warnIfRecoveryFolderOutdated(before, settings);
+      if (reload && canReload) await reloadServer(settings.data, path);
+      else if (reload) process.exitCode = EXIT_INCOMPLETE;
     });
 }
 
@@ -69,12 +74,16 @@ async function writeChanges(
   await file.write();
 }
 
-/** Prints whether the changes need a reload or a restart, and the commands that prepare new folders. */
+/**
+ * Prints whether the changes need a reload or a restart, and the commands that prepare new folders. Returns
+ * whether a reload is enough.
+ */
 function showHowToApply(
   { path, isNew }: DeclarationsFile,
   changes: readonly Change[],
   settings: Settings,
-): void {
+  willReload: boolean,
+): boolean {
   const isMove = changes.some(({ paths }) => paths.isWritten);
   const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
   // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
@@ -82,8 +91,9 @@ function showHowToApply(
   const next = canReload
     ? `run: lockholm admin reload --config ${quoteForShell(path)}`
     : 'restart the server.';
-  print(`${isNew ? 'Created' : 'Changed'} ${path}. To apply it, ${next}`);
+  print(`${isNew ? 'Created' : 'Changed'} ${path}.${canReload && willReload ? '' : ` To apply it, ${next}`}`);
   if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
+  return canReload;
 }
 
 /** Warns if the change outdates the recovery folder, which holds what a restore needs besides the backup. */
@@ -93,11 +103,22 @@ function warnIfRecoveryFolderOutdated(before: Settings, after: Settings): void {
     printNotice(`Connect the recovery folder and run lockholm doctor, because ${harm.text}.`);
 }
 
-function parseChange(pair: string) {
-  const [key = '', ...value] = pair.split('=');
+/** Returns the file's list of networks for a setting, with `added` at its end. */
+function extendList(file: DeclarationsFile, key: string, added: string): string {
+  if (key !== 'hsm-allow-list')
+    throw new Failure(`Only hsm-allow-list takes +=. Write ${key}=VALUE.`, EXIT_USAGE);
+  const present = file.isNew ? [] : loadSettingsFile(file.path).hsmAllowList;
+  return [...new Set([...present, ...listOf(added)])].join();
+}
+
+function parseChange(pair: string, file: DeclarationsFile) {
+  const [name = '', ...value] = pair.split('=');
+  const key = name.replace(/\+$/, '');
   const rows = writtenRows.filter(({ takes }) => takes !== undefined);
   const row = rows.find((each) => each.key === key);
-  if (row !== undefined && value.length > 0) return { ...row, value: value.join('=') };
+  const given = value.join('=');
+  if (row !== undefined && value.length > 0)
+    return { ...row, value: key === name ? given : extendList(file, key, given) };
   const problem = row
     ? `needs a value: ${key}=VALUE`
     : `is not a setting${didYouMean(

@@ -12,6 +12,7 @@ import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { savePin } from '../../hsm-client/cluster-key-pins.ts';
 import { updateClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { withAnyHsm } from '../../hsm-client/connect.ts';
+import { openReaderFor } from '../../hsm-client/login.ts';
 import { checkNewPassword } from '../../hsm-client/new-password.ts';
 import { addHsmOptions } from '../../hsm-client/selection.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -20,7 +21,7 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { passwordOption, readSecret } from '../../terminal/secret-input.ts';
+import { passwordOption } from '../../terminal/secret-input.ts';
 import { modeDescription } from './mode.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
@@ -47,7 +48,7 @@ const defineCommand = (cluster: Command) =>
       .addOption(passwordOption('passwordFile').implies({ json: true }))
       .option(
         '--automatic-unlock',
-        'accept an HSM in automatic unlock mode, whose files the server can decrypt',
+        'accept an HSM in automatic unlock mode, whose files its machine’s seal decrypts',
       ),
   );
 
@@ -59,7 +60,7 @@ export function registerActivate(cluster: Command): void {
 
 async function activate(options: Options): Promise<Answer> {
   const { user, automaticUnlock = false, passwordFile: file, unlockCodeFile } = options;
-  const password = await readSecret({
+  const password = await (await openReaderFor(options)).read({
     name: 'password',
     option: '--password-file',
     file,

@@ -55,9 +55,9 @@ export function registerHsm(program: Command): void {
     .description(
       'Manage CloudHSM clusters, their users and their keys, as cloudhsm-cli does on AWS. Connections use TLS that terminates inside the HSM. See docs/kms/cloudhsm-clusters.md.',
     )
-    .hook('preAction', (_, command) => {
+    .hook('preAction', async (_, command) => {
       applyCloudHsmVariables(command);
-      return applyClusterProfile(command);
+      await applyClusterProfile(command);
     });
   registerInfo(hsm);
   registerUnlock(hsm);

@@ -16,7 +16,7 @@ import {
   pendingText,
   sourceText,
 } from '../../hsm-client/backup-report.ts';
-import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster.ts';
+import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster-description.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';

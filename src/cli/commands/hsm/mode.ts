@@ -11,7 +11,8 @@ import { offlineMembers } from '../../hsm-client/unreached.ts';
 
 export const modeDescription: Readonly<Record<Mode, string>> = {
   manual: 'A stopped HSM stays encrypted until it receives the unlock code.',
-  automatic: 'HSMs start and join automatically: the server’s operator can decrypt their files.',
+  automatic:
+    'HSMs start and join automatically, so anyone who has the seal of their machine can decrypt their files.',
 };
 
 export function registerMode(hsm: Command): void {
@@ -20,7 +21,7 @@ export function registerMode(hsm: Command): void {
     .argument('<mode>', modes.join(' or '), parseMode)
     .summary('Choose manual or automatic unlock for the HSMs')
     .description(
-      'Choose manual or automatic unlock for the HSMs. With manual unlock, a restarted HSM needs the tenant’s unlock code. With automatic unlock, the server unlocks it.',
+      'Choose manual or automatic unlock for the HSMs. With manual unlock, a restarted HSM needs the tenant’s unlock code. With automatic unlock, the seal of its machine unlocks it.',
     );
   setChangeAction(addLoginOptions(command), async (options, mode) => {
     const members = await withUserSession(options, async ({ connection }) => {

@@ -14,6 +14,7 @@ import { type Command, Option } from 'commander';
 import { chooseSocketPath, listenPrivately } from '../../client/local-socket.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from '../../hsm-client/connect.ts';
+import { openReaderFor } from '../../hsm-client/login.ts';
 import { addHsmOptions, type Selection, targetsOf } from '../../hsm-client/selection.ts';
 import { serveApplication } from '../../pkcs11-bridge/bridge.ts';
 import { BridgedCluster } from '../../pkcs11-bridge/cluster.ts';
@@ -58,6 +59,8 @@ export function registerPkcs11(hsm: Command): void {
         '--socket-owner and --socket-group need --socket, because the default folder is private.',
         EXIT_USAGE,
       );
+    // Applications send their passwords through this process.
+    await openReaderFor(options);
     // With `--stdio`, do not wait for the HSMs. The bridge then serves one application, which should get an
     // error rather than hang.
     const cluster = await (options.stdio ? openCluster(options) : waitForCluster(options));

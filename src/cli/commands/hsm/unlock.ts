@@ -10,10 +10,10 @@ import { askForIdentity } from '../../hsm-client/ask-identity.ts';
 import { type ConnectedHsm, withEachHsm } from '../../hsm-client/connect.ts';
 import { fingerprint } from '../../hsm-client/fingerprint.ts';
 import { lastSeenGeneration } from '../../hsm-client/generations.ts';
+import { openReaderFor } from '../../hsm-client/login.ts';
 import { addHsmOptions, type Selection, targetsOf } from '../../hsm-client/selection.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
-import { readSecret } from '../../terminal/secret-input.ts';
 
 const defineCommand = (hsm: Command) =>
   addHsmOptions(
@@ -49,7 +49,7 @@ export function registerUnlock(hsm: Command): void {
 async function unlockAll(options: Options): Promise<Answer> {
   if (options.identity !== undefined && (await targetsOf(options)).length > 1)
     throw new Failure('--identity applies to one HSM: select it alone, with --hsm.', EXIT_USAGE);
-  const code = await readSecret({
+  const code = await (await openReaderFor(options)).read({
     name: 'unlock code',
     option: '--unlock-code-file',
     file: options.unlockCodeFile,

@@ -27,7 +27,7 @@ export const lifeCycles: Readonly<Record<KindName, LifeCycle>> = {
     prepare: (plan, { backupToServer = false }) => prepareHsmHost(plan, backupToServer),
   },
   'tenant-hsm-host': {
-    options: ['recoveryKey', 'backupFolder', 'from', 'user', 'yes'],
+    options: ['recoveryKey', 'backupFolder', 'from', 'user', 'yes', 'exposeSecrets'],
     prepare: async (plan, options) => (await import('./tenant-hsm-host.ts')).prepareTenantHost(plan, options),
   },
   'volume-host': { options: [], prepare: prepareVolumeHost },

@@ -7,7 +7,9 @@
  * A restore is the last step, and goes into the running service. Restarting the service afterwards would lock
  * the HSMs again, and lose the requests that are waiting for the approval of the HSMs' administrators.
  */
+
 import { join } from 'node:path';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { assertDefined } from '@lockholm/base/ids';
 import { readPresharedKey } from '@lockholm/keys/hosts/preshared-key';
 import { writeBackupTarget } from '@lockholm/keys/hsm-host/backup-target';
@@ -20,13 +22,15 @@ import {
   awaitServer,
   custodyNotes,
   defaultListen,
-  describeRegistered,
+  NotConnected,
   nextCommands,
   openAccount,
   type Registered,
   registerMachine,
 } from '../../enrollment/tenant-host.ts';
 import { RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
 import { whileRunning } from '../../setup/child-commands.ts';
 import type { SetUp } from '../../setup/host/plan.ts';
 import { type HostPlan, keyFileOf } from '../../setup/host/plan.ts';
@@ -49,7 +53,8 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
   const { restore, recoveryKey, backupFolder, dryRun } = options;
   if (restore === undefined && (options.from ?? options.user) !== undefined)
     throw new Failure('--from and --user need --restore.', EXIT_USAGE);
-  const provider = providerIn(options);
+  // Refuse a wrong provider before anything is changed.
+  providerIn(options);
   const api = await openAccount(options);
   const listen = answers.listen === undefined ? listenAddress(await defaultListen(api)) : settings.listen;
   const address = hostAndPort(listen);
@@ -71,7 +76,16 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
     registered ??= await registerMachine(api, host, options, replacement);
     return registered;
   };
-  const connect = async () => awaitServer(api, await register(), await inspectHostFolder(data));
+  const connect = async (): Promise<void> => {
+    const own = await register();
+    const { hasHadHsms } = await inspectHostFolder(data);
+    await awaitServer(own).catch(async (error: unknown) => {
+      // Removing a host that has had HSMs would lose its declared hosting provider.
+      if (error instanceof NotConnected && !hasHadHsms)
+        await api.call(model, 'RemoveHsmMachine', { MachineId: own.MachineId });
+      throw error;
+    });
+  };
   const words = ['serve', '--as', 'hsm-host', '--data', data, '--seal', seal, '--listen', address];
   if (answers.devices !== undefined) words.push('--devices', answers.devices);
   const startOnce = async (): Promise<void> => {
@@ -82,23 +96,23 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
     });
   };
   const backups: Step = ['backups', recoveryKey ?? backupFolder ?? '', chooseBackups];
-  const account: Step = ['account', api.endpoint.origin, async () => void (await register())];
+  const renew = async (): Promise<void> => {
+    await register();
+    await saveProfileName(plan);
+  };
+  const account: Step = ['credential', `a new one from ${api.endpoint.origin}`, renew];
   return {
     listen,
     beforeService: [
       ['data', data, startOnce],
       ['settings', layout.settings, () => writeSettings(plan)],
     ],
-    changes: [...((recoveryKey ?? backupFolder) ? [backups] : []), ...(provider ? [account] : [])],
+    changes: [...((recoveryKey ?? backupFolder) ? [backups] : []), account],
     async afterStart(isRunning) {
       if (!isRunning && replacement !== undefined)
         return ['# Then repeat this command, which restores the HSMs into the running service.'];
       const own = await register();
-      // `hasHadHsms` keeps the host registered even if the server does not connect. That is wanted here,
-      // because the configuration file now exists.
-      const machine = isRunning
-        ? await awaitServer(api, own, { hasHadHsms: true })
-        : assertDefined(await describeRegistered(api, own.MachineId), 'machine');
+      const machine = isRunning ? await awaitServer(own) : assertDefined(await own.describe(), 'machine');
       for (const text of [await replacement?.restore(), ...custodyNotes(machine, options)])
         if (text) print(`\n${text}`);
       if (replacement !== undefined) return [];
@@ -107,8 +121,17 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
     },
     notes: [
       `Keep two copies of ${quoteForShell(recovery)} away from this machine, and renew them after each new key store.`,
+      `The service does not use the profile ${answers.profile}. When you have finished, run lockholm logout, or remove its access key from this machine.`,
     ],
   };
+}
+
+/** Writes the profile of this run to the configuration file, from which suggested commands take it. */
+async function saveProfileName({ layout, settings }: HostPlan): Promise<void> {
+  if (loadSettingsFile(layout.settings).servers.profile === settings.servers.profile) return;
+  const file = await DeclarationsFile.open(layout.settings);
+  setMachines(file, settings);
+  await file.write();
 }
 
 function addOptionsOf({ settings: { data }, answers }: HostPlan): AddOptions {

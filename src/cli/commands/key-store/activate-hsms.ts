@@ -15,13 +15,8 @@ import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { poll, showStep } from '../../client/task.ts';
 import { adviseOnError } from '../../hsm-client/advice.ts';
-import {
-  type AsAdmin,
-  describeCluster,
-  hsmText,
-  reportedAddress,
-  trustedAddress,
-} from '../../hsm-client/cluster.ts';
+import { type AsAdmin, reportedAddress, trustedAddress } from '../../hsm-client/cluster.ts';
+import { describeCluster, hsmText } from '../../hsm-client/cluster-description.ts';
 import { anchorPath } from '../../hsm-client/cluster-profile.ts';
 import { connectToHsm } from '../../hsm-client/connect.ts';
 import { lastSeenGeneration } from '../../hsm-client/generations.ts';
@@ -129,17 +124,29 @@ export function requireNoneRefused(
 
 /**
  * Unlocks those of the HSMs that are locked. Returns those that are waiting to join, and the ids of those
- * that are refused as reverted.
+ * that are refused as reverted. Rejects with a Failure afterwards if this machine cannot reach such an HSM.
  */
 async function unlockLocked(hsms: readonly cloudhsm.Hsm[], opening: HsmUnlocking) {
   const joining: cloudhsm.Hsm[] = [];
   const refused: string[] = [];
-  for (const hsm of hsms) {
-    if (hsm.StateCode === 'MACHINE_UNAVAILABLE') continue;
-    const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
+  const running = hsms.filter(({ StateCode }) => StateCode !== 'MACHINE_UNAVAILABLE');
+  const states = await Promise.all(running.map((hsm) => stateAt(reportedAddress(hsm, opening.hsmsOn))));
+  const unreached: string[] = [];
+  for (const [index, hsm] of running.entries()) {
+    const state = states[index];
     if (state === 'locked' && (await unlockHsm(hsm, opening)) === 'refused') refused.push(hsm.HsmId ?? '');
     if (state === 'joining') joining.push(hsm);
+    // An HSM that is starting does not listen yet. One that waits for the user does, so waiting cannot help.
+    if (state instanceof HsmError && (hsm.StateCode === 'LOCKED' || hsm.StateCode === 'JOINING'))
+      unreached.push(`This machine cannot reach ${hsm.HsmId}: ${state.message}`);
   }
+  if (unreached.length > 0)
+    throw new Failure(
+      [
+        ...unreached,
+        'Run the command on the machine of the HSMs, or allow connections from here to their ports.',
+      ].join('\n'),
+    );
   return { joining, refused };
 }
 
@@ -149,15 +156,15 @@ async function connectUnverified(address: TcpAddress): Promise<HsmConnection> {
 }
 
 /**
- * Returns the state of the HSM at an address, or undefined if none responds. The state is unauthenticated,
+ * Returns the state of the HSM at an address, or the connection's error. The state is unauthenticated,
  * and only selects the next step, which authenticates the HSM.
  */
-async function stateAt(address: TcpAddress): Promise<HsmState | undefined> {
+async function stateAt(address: TcpAddress): Promise<HsmState | HsmError | undefined> {
   try {
     const connection = await connectUnverified(address);
     return hsmStates[(await connection.call('info', {}).finally(() => connection.close())).state];
   } catch (error) {
-    if (error instanceof HsmError) return undefined;
+    if (error instanceof HsmError) return error;
     throw error;
   }
 }

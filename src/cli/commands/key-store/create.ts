@@ -6,13 +6,13 @@
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
-import { commandLine, withTarget } from '../../client/command-line.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, showStep, withTaskLock } from '../../client/task.ts';
-import { type AsAdmin, adminSessions, describeCluster } from '../../hsm-client/cluster.ts';
+import { type AsAdmin, adminSessions } from '../../hsm-client/cluster.ts';
+import { describeCluster } from '../../hsm-client/cluster-description.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { randomPassword } from '../../hsm-client/random-password.ts';
 import { readAnchor } from '../../hsm-client/selection.ts';
@@ -21,11 +21,13 @@ import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { finishTask } from '../custody/task-result.ts';
 import { readPin } from '../hsm/device/login.ts';
+import { offerAutomaticUnlock } from './automatic-unlock.ts';
 import { connectStore } from './connect.ts';
 import { addProxyOptions, createExternal } from './external.ts';
 import { requireReachableHsms } from './machine-options.ts';
 import { findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
 import { addClusterOptions, type ClusterOptions } from './options.ts';
+import { offerToAwaitDisconnection, removalCommand } from './secrets-disk.ts';
 import { findServerKeeping, prepareSecretsFolder } from './secrets-folder.ts';
 import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
@@ -53,7 +55,7 @@ export function registerCreate(keyStore: Command): void {
       options.device === undefined
         ? ''
         : `\n\nIts keys are only in the hardware HSM ${options.device}. No backup of Lockholm has them: back up the hardware HSM with its vendor’s tools.`;
-    const secrets = await secretsText(await readClusterProfile(store.CloudHsmClusterId), api, options.data);
+    const secrets = await settleSecrets(await readClusterProfile(store.CloudHsmClusterId), api, options);
     await finishTask(options, storeResult(store, next + device + secrets));
   });
 }
@@ -78,6 +80,7 @@ async function createStore(
       : adminSessions(api, name, found.CloudHsmClusterId, options);
   recordChange(`The key store ${name}`, 'exists, but is not connected. Run the command again to continue.');
   const store = await connectStore(api, name, asAdmin);
+  await offerAutomaticUnlock(api, store.CloudHsmClusterId, asAdmin, options);
   await rm(unfinished, { force: true });
   return store;
 }
@@ -114,23 +117,24 @@ async function createDisconnectedStore(
   return asAdmin;
 }
 
-async function secretsText(
+/** Offers to record the disconnection of the secrets' disk, and returns the advice on the secrets. */
+async function settleSecrets(
   profile: ClusterProfile | undefined,
   api: ApiClient,
-  data: string,
+  options: ClusterOptions,
 ): Promise<string> {
   if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
-  const { region, target } = api;
+  const { target } = api;
   const name = profile.keyStore ?? profile.clusterId;
+  const removal = (await offerToAwaitDisconnection(api, profile.clusterId, options))
+    ? ''
+    : `\nThen delete them here, or disconnect their disk, and record that for lockholm doctor and the custody report:\n  ${removalCommand(api, profile.clusterId)}`;
   const files = new Set([profile.unlockCodeFile, profile.passwordFile]);
-  const advice = (await findServerKeeping(profile.unlockCodeFile, api, data))
+  const advice = (await findServerKeeping(profile.unlockCodeFile, api, options.data))
     ? `That is the recovery folder. From now on, that folder and the backup reveal every key in these HSMs, so keep them apart.
 The folder belongs in a safe. Keep a separate copy of the file, for example in a password manager, to unlock the HSMs after reboots.
 Unlocking also needs credentials of this account. Without the folder, pass an administrator’s profile with --profile, and the copy with --secrets.`
-    : `Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here, or disconnect their disk:
-commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
-Once they are off this machine, record that for lockholm doctor and the custody report:
-  ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}`;
+    : `Keep two copies away from the server, for example in a password manager and in a safe. The server's backups do not contain them.${removal}`;
   return `
 
 Its secrets are in ${[...files].join(' and ')}.

@@ -10,11 +10,12 @@ import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { keysText, pendingText, unreadText } from '../../hsm-client/backup-report.ts';
-import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
+import { describeCluster, deviceOf } from '../../hsm-client/cluster-description.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
+import { addLocationOptions } from './machine-options.ts';
 import { lackText, requireNoRelatedKeys, revertedText } from './missing-keys.ts';
 import { openBackup } from './open-backup.ts';
 import { USER_HELP } from './options.ts';
@@ -23,14 +24,16 @@ import { clusterNamed } from './store.ts';
 
 const defineDrill = (keyStore: Command) =>
   addTaskOptions(
-    keyStore
-      .command('drill')
-      .argument('<name>', 'the name of the key store, or a cluster ID')
-      .summary('Run a restore drill for a key store')
-      .description(
-        'Run a restore drill for a key store. This checks that your secrets open the backup that a restore would use, and that this backup and the HSMs have every KMS key of the store. The exit code is 3 if the backup cannot be checked, or if a better backup cannot be read. The HSMs are not affected.',
-      )
-      .option('--secrets <path>', SECRETS_HELP, parsePath)
+    addLocationOptions(
+      keyStore
+        .command('drill')
+        .argument('<name>', 'the name of the key store, or a cluster ID')
+        .summary('Run a restore drill for a key store')
+        .description(
+          'Run a restore drill for a key store. This checks that your secrets open the backup that a restore would use, and that this backup and the HSMs have every KMS key of the store. The exit code is 3 if the backup cannot be checked, or if a better backup cannot be read. The HSMs are not affected.',
+        )
+        .option('--secrets <path>', SECRETS_HELP, parsePath),
+    )
       .option('--user <name>', USER_HELP)
       .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
   );
@@ -44,7 +47,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   const clusterId = await clusterNamed(api, name);
   const report = await api.call(model, 'GetHsmImage', { ClusterId: clusterId });
   await requireNoRelatedKeys(api, clusterId, report);
-  const secrets = await findClusterSecrets(clusterId, name, options);
+  const secrets = await findClusterSecrets(api, clusterId, name, options);
   const backup = await openBackup(api, clusterId, report, secrets, options.from);
   const { id, source, keys, missingKeys, isPartial } = backup;
   const { HsmMissingKeyIds, Problem } = report;

@@ -5,6 +5,7 @@
 
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { CustomKeyStoresListEntry as Store } from '@lockholm/base/aws/shapes/kms';
+import { onTenantHosts } from '@lockholm/base/text/hsm-commands';
 import { expiryOf } from '@lockholm/keys/hsm/protocol/chain';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
@@ -85,13 +86,13 @@ function expiryOfStore({ TrustAnchorCertificate: trustAnchor }: Store, cluster?:
 }
 
 function problemsOf(
-  { ClusterId = '', Hsms = [], StateMessage }: cloudhsm.Cluster,
+  { ClusterId = '', Hsms = [], StateMessage, TenantHosts }: cloudhsm.Cluster,
   unlock: string,
   expires = Infinity,
 ) {
   const { length: locked } = Hsms.filter(({ StateCode }) => StateCode === 'LOCKED');
   return [
-    locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${unlock}`,
+    locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${onTenantHosts(unlock, TenantHosts)}`,
     locked === 0 && expires > Date.now() && StateMessage,
     expiryWarning(expires, ClusterId),
   ];

@@ -10,25 +10,29 @@ import { Option } from 'commander';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ignoreError } from '../../client/task.ts';
+import { addExposeOption } from '../../hsm-client/expose-option.ts';
+import { isLocal } from '../../hsm-client/secrets-location.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../../terminal/options.ts';
-import { isLocal } from './secrets-location.ts';
 
-/**
- * Adds `--secrets-on` and `--hsms-on`. They MUST directly follow `--secrets`, to which the help text refers.
- */
-export const addMachineOptions = optionGroup((command) =>
-  command
-    .addOption(
+/** Adds `--secrets-on` and `--expose-secrets`. They MUST directly follow `--secrets`, to which the help text refers. */
+export const addLocationOptions = optionGroup((command) =>
+  addExposeOption(
+    command.addOption(
       new Option(
         '--secrets-on <machine>',
         'the machine that stores the secrets folder, for the custody report (default: detected)',
       ).choices(secretsLocations),
-    )
-    .option(
-      '--hsms-on <hosts>',
-      'the machines that run the HSMs, separated by commas (default: this machine)',
     ),
+  ),
+);
+
+/** Like `addLocationOptions`, and also adds `--hsms-on`. */
+export const addMachineOptions = optionGroup((command) =>
+  addLocationOptions(command).option(
+    '--hsms-on <hosts>',
+    'the machines that run the HSMs, separated by commas (default: this machine)',
+  ),
 );
 
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;

@@ -20,14 +20,8 @@ import { publicKeyOfCode } from '@lockholm/keys/hsm/client/unlock';
 import { hsmStates, modes } from '@lockholm/keys/hsm/protocol/values';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages, showStep } from '../../client/task.ts';
-import {
-  type AsAdmin,
-  awaitCluster,
-  deviceOf,
-  hsmText,
-  requireProfile,
-  trustedAddress,
-} from '../../hsm-client/cluster.ts';
+import { type AsAdmin, requireProfile, trustedAddress } from '../../hsm-client/cluster.ts';
+import { awaitCluster, deviceOf, hsmText } from '../../hsm-client/cluster-description.ts';
 import { savePin } from '../../hsm-client/cluster-key-pins.ts';
 import {
   ADMIN,
@@ -38,20 +32,21 @@ import {
   updateClusterProfile,
 } from '../../hsm-client/cluster-profile.ts';
 import { withAnyHsm } from '../../hsm-client/connect.ts';
-import { credentials, login } from '../../hsm-client/login.ts';
+import { login, readCredentials } from '../../hsm-client/login.ts';
 import { randomPassword } from '../../hsm-client/random-password.ts';
 import { defaultSecretsFolder, RECOVERY_KEY_FILE, readRecoveryKey } from '../../hsm-client/recovery-key.ts';
+import { locateThisMachine, tagSecrets } from '../../hsm-client/secrets-location.ts';
+import { openSecretsReader, type SecretsReader } from '../../hsm-client/secrets-reader.ts';
 import { parseAddress, readAnchor } from '../../hsm-client/selection.ts';
 import { writePrivateFile } from '../../installation/user-state.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { formatSecrets, readSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
+import { formatSecrets, secretsFileName } from '../../terminal/secrets-file.ts';
 import { sendPin } from '../hsm/device/login.ts';
 import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 import type { ClusterOptions } from './options.ts';
 import { findServerKeeping, recordRecoveryFolder, type SecretsFolder } from './secrets-folder.ts';
-import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 
 export interface Setup {
   readonly api: ApiClient;
@@ -168,11 +163,12 @@ async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm
     options: { hsmsOn: host },
     folder,
   } = setup;
+  const reader = await openSecretsReader({ api, clusterId }, setup.options);
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
   const file = join(folder.path, secretsFileName(clusterId));
   // Existing secrets may be overwritten only after an interrupted run, which leaves a trust anchor but no
   // unlock code.
-  const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(file);
+  const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(reader, file);
   if (existsSync(file) && !isInterrupted)
     throw new Failure(`${folder.path} has secrets of it, so ${clusterId} is not a new cluster.`);
   const { anchor, certificate } = certifyCluster(
@@ -181,7 +177,7 @@ async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm
   );
   // Tag the cluster with the location of the secrets before writing them, so that an interruption cannot
   // leave secrets that the custody report omits.
-  await recordLocation(setup, parseAddress(hsms[0] ?? '').host);
+  const isOnlyCopy = await recordLocation(setup, reader, parseAddress(hsms[0] ?? '').host);
   await writePrivateFile(anchorPath(clusterId), anchor);
   const recoveryKey = await findRecoveryKey(folder);
   const password = randomPassword();
@@ -199,18 +195,26 @@ async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm
     host,
     passwordFile: file,
     unlockCodeFile: file,
+    onlyCopy: isOnlyCopy ? file : undefined,
     isActivating: true,
   });
 }
 
-async function recordLocation({ api, clusterId, options, folder }: Setup, hsm: string): Promise<void> {
+/** Returns whether the custody report counts the secrets on this machine until the user removes them. */
+async function recordLocation(
+  { api, clusterId, options, folder }: Setup,
+  { isExposed }: SecretsReader,
+  hsm: string,
+): Promise<boolean> {
   const server = await findServerKeeping(folder.path, api, options.data);
-  if (server !== undefined) return recordRecoveryFolder(api, clusterId, server);
+  if (server !== undefined) await recordRecoveryFolder(api, clusterId, server);
+  if (server !== undefined || isExposed) return false;
   const machine = options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, hsm));
   // The recovery folder of a tenant's host counts as a copy elsewhere, and also as being on that machine
   // until the tenant has disconnected it.
   if (folder.outlastsHost) await tagSecrets(api, clusterId, 'elsewhere');
   await tagSecrets(api, clusterId, machine);
+  return machine !== 'elsewhere';
 }
 
 /**
@@ -224,8 +228,8 @@ async function findRecoveryKey({ path, hostsFolder }: SecretsFolder): Promise<st
 }
 
 /** Whether the file has an unlock code. Any file other than a secrets file counts as the code alone. */
-function hasUnlockCode(file: string): boolean {
-  const store = readSecretsFile(file);
+function hasUnlockCode(reader: SecretsReader, file: string): boolean {
+  const store = reader.readFile(file);
   return store === undefined ? existsSync(file) : store.unlockCode !== undefined;
 }
 
@@ -233,33 +237,35 @@ function hasUnlockCode(file: string): boolean {
  * Returns the content of the secrets file with the unlock code added. If the file has been moved away, the
  * result is the code alone, which the HSM shows only once.
  */
-function withUnlockCode(file: string, unlockCode: string): string {
-  const store = readSecretsFile(file);
+function withUnlockCode(reader: SecretsReader, file: string, unlockCode: string): string {
+  const store = reader.readFile(file);
   return store === undefined ? `${unlockCode}\n` : formatSecrets({ ...store, unlockCode });
 }
 
-async function activate({ api, clusterId, options: { data } }: Setup): Promise<void> {
+async function activate({ api, clusterId, options }: Setup): Promise<void> {
+  const { data } = options;
+  const reader = await openSecretsReader({ api, clusterId }, options);
   showStep('Activating the cluster');
   await awaitCluster(api, clusterId, ({ State }) => State !== 'INITIALIZE_IN_PROGRESS');
   const { hsms, passwordFile = '', unlockCodeFile = '' } = await requireProfile(clusterId);
   // Use the saved, trusted address. The server supplied the signing request, and only a connection to that
   // address proves that the request came from the right HSM.
   const selection = { hsm: hsms.map(parseAddress), clusterId, data, trustAnchor: anchorPath(clusterId) };
-  const admin = await credentials({ ...selection, user: ADMIN, passwordFile });
+  const admin = await readCredentials(reader, { user: ADMIN, passwordFile });
   await withAnyHsm(selection, async (hsm) => {
     const { connection, where } = hsm;
     const { state, mode } = await connection.call('info', {});
     if (modes[mode] !== 'manual')
       throw new Failure(
-        `${where} is in automatic unlock mode, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
+        `${where} is in automatic unlock mode, which you did not ask for. Delete ${clusterId}, and try again.`,
       );
     if (hsmStates[state] === 'initialized') {
       const { unlockCode, clusterKey } = await connection.call('activate', admin);
       await savePin(connection.peer, clusterKey);
-      return writePrivateFile(unlockCodeFile, withUnlockCode(unlockCodeFile, unlockCode));
+      return writePrivateFile(unlockCodeFile, withUnlockCode(reader, unlockCodeFile, unlockCode));
     }
     // The cluster is already active. Keep a stored unlock code, because the user may have copied it.
-    if (hasUnlockCode(unlockCodeFile)) return;
+    if (hasUnlockCode(reader, unlockCodeFile)) return;
     // An interrupted run has lost the unlock code, which the HSM shows only once. It can be replaced only
     // while the HSM is unlocked.
     if (hsmStates[state] === 'locked')
@@ -270,7 +276,7 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
     await login(hsm, admin);
     const { unlockCode } = await connection.call('replaceUnlockCode', {});
     const pending = `${unlockCodeFile}.pending`;
-    await writePrivateFile(pending, withUnlockCode(unlockCodeFile, unlockCode));
+    await writePrivateFile(pending, withUnlockCode(reader, unlockCodeFile, unlockCode));
     await connection.call('confirmUnlockCode', { unlockKey: publicKeyOfCode(unlockCode) });
     await rename(pending, unlockCodeFile);
     await syncFolder(dirname(unlockCodeFile));

@@ -1,7 +1,9 @@
 /** The options of `key-store connect` and `key-store create`, which the steps of those commands read. */
+
 import { HSM_PASSWORD } from '@lockholm/settings/hsm-variables';
 import type { TaskOptions } from '../../client/task.ts';
 import { ADMIN } from '../../hsm-client/cluster-profile.ts';
+import { addExposeOption } from '../../hsm-client/expose-option.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { PIN_HELP } from '../hsm/device/login.ts';
@@ -13,7 +15,7 @@ const PASSWORD_HELP = `a file with the administrator’s password, or - to read 
 export const USER_HELP = `the name of an HSM administrator (default: ${ADMIN})`;
 
 export const addAdminOptions = optionGroup((command) =>
-  command
+  addExposeOption(command)
     .option('--user <name>', 'the name of the HSM administrator', ADMIN)
     .option('--password-file <file>', PASSWORD_HELP),
 );

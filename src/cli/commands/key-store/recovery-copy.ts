@@ -7,8 +7,9 @@ import { ADMIN } from '../../hsm-client/cluster-profile.ts';
 import { withSession } from '../../hsm-client/login.ts';
 import type { Installation } from '../../setup/recovery-disk.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
-import { readSecretsFile } from '../../terminal/secrets-file.ts';
+import type { StoreSecrets } from '../../terminal/secrets-file.ts';
 import { recordOutdatedSecrets } from '../hsm/unlock-code/record-saved.ts';
+import type { RestoreRequest } from './restore-plan.ts';
 import { recordRecoveryFolder } from './secrets-folder.ts';
 
 /**
@@ -17,13 +18,12 @@ import { recordRecoveryFolder } from './secrets-folder.ts';
  * the file, because it uses neither secret if the HSMs are unlocked already.
  */
 export async function checkRecoveryCopy(
-  api: ApiClient,
-  clusterId: string,
+  { api, clusterId, secrets }: RestoreRequest,
   file: string,
   server: Installation,
 ): Promise<readonly string[]> {
   const { data } = server.settings;
-  const refusal = await logInWith(file, api, clusterId, data).catch(messageOf);
+  const refusal = await logInWith(secrets.reader.readFile(file), api, clusterId, data).catch(messageOf);
   await recordRecoveryFolder(api, clusterId, server);
   if (refusal === undefined) return [];
   await recordOutdatedSecrets(data, clusterId);
@@ -34,8 +34,13 @@ export async function checkRecoveryCopy(
   ];
 }
 
-async function logInWith(file: string, api: ApiClient, clusterId: string, data: string): Promise<undefined> {
-  const { password, unlockCode } = readSecretsFile(file) ?? {};
+async function logInWith(
+  kept: StoreSecrets | undefined,
+  api: ApiClient,
+  clusterId: string,
+  data: string,
+): Promise<undefined> {
+  const { password, unlockCode } = kept ?? {};
   if (password === undefined || unlockCode === undefined) throw new Error('The file lacks one of them.');
   const selection = await selectHsms(api, await requireProfile(clusterId), data);
   return withSession(selection, { user: ADMIN, password, unlockCode }, async () => undefined);

@@ -6,27 +6,21 @@
 
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { SECRETS_TAG, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
 import { addressText } from '@lockholm/base/net/address';
 import { retry } from '@lockholm/base/scheduling/retry';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
-import { commandLine, withTarget } from '../../client/command-line.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { showStep, type TaskOptions, withTaskLock } from '../../client/task.ts';
 import { ApprovalNeeded } from '../../hsm-client/approval-needed.ts';
-import {
-  type AsAdmin,
-  awaitCluster,
-  describeCluster,
-  hsmText,
-  reportedAddress,
-  requireProfile,
-  selectHsms,
-} from '../../hsm-client/cluster.ts';
+import { type AsAdmin, reportedAddress, requireProfile, selectHsms } from '../../hsm-client/cluster.ts';
+import { awaitCluster, describeCluster, hsmText } from '../../hsm-client/cluster-description.ts';
 import { anchorPath, readClusterProfile, saveClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { withSession } from '../../hsm-client/login.ts';
+import { locateThisMachine } from '../../hsm-client/secrets-location.ts';
 import { readState, writePrivateFile, writeState } from '../../installation/user-state.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -45,8 +39,8 @@ import {
   readReport,
   taskOf,
 } from './restore-plan.ts';
+import { recordCopy, removalCommand } from './secrets-disk.ts';
 import { findServerKeeping } from './secrets-folder.ts';
-import { locateThisMachine, tagSecrets } from './secrets-location.ts';
 import { findStoreOf, requireStore } from './store.ts';
 
 export type RestoreOptions = TaskOptions &
@@ -55,12 +49,18 @@ export type RestoreOptions = TaskOptions &
     readonly zones?: readonly string[] | undefined;
   };
 
+/** The text to print. `secretsAdvice` says how to record that the secrets have left a machine. */
+export interface RestoreOutcome {
+  readonly lines: readonly string[];
+  readonly secretsAdvice: readonly string[];
+}
+
 /**
  * Carries out a plan, and returns the text to print. The HSMs in `plan.lost` MUST already be marked as lost,
  * and the backup's bytes (`blob`), if the plan has them, MUST be stored on the HSMs' machine. It sets the
  * exit code EXIT_INCOMPLETE if an HSM or a recoverable key is still missing afterwards.
  */
-export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
+export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<RestoreOutcome> =>
   withTaskLock(plan.api, taskOf(plan.clusterId), async (progressFile) => {
     const { api, clusterId, cluster, secrets, backup } = plan;
     const store = await findStoreOf(api, clusterId);
@@ -100,9 +100,9 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     const lines = [
       await outcomeText(api, clusterId, name),
       ...(await describeRemainingFaults(api, clusterId)),
-      ...(file && keeper ? await checkRecoveryCopy(api, clusterId, file, keeper) : []),
+      ...(file && keeper ? await checkRecoveryCopy(plan, file, keeper) : []),
     ];
-    return [...lines, ...secretsAdvice].join('\n');
+    return { lines, secretsAdvice };
   });
 
 /**
@@ -259,10 +259,13 @@ async function restoreFirstHsm(
  * Returns the lines that tell the user how to reset the tag.
  */
 async function recordSecrets(
-  { api, clusterId }: RestorePlan,
+  { api, clusterId, secrets }: RestorePlan,
   file: string | undefined,
   options: RestoreOptions,
 ): Promise<readonly string[]> {
+  // The reader has recorded an exposure already.
+  if (secrets.reader.isExposed)
+    return file === undefined ? [] : [secretsText(api, clusterId, 'this machine')];
   const { Hsms = [], TagList = [] } = await describeCluster(api, clusterId);
   // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
   // the tag records are gone.
@@ -282,7 +285,7 @@ async function recordSecrets(
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
   if (Value === undefined) return [];
-  await tagSecrets(api, clusterId, Value);
+  await recordCopy(api, clusterId, file, Value);
   return [secretsText(api, clusterId, 'this machine')];
 }
 
@@ -318,6 +321,5 @@ async function outcomeText(api: ApiClient, clusterId: string, name: string | und
   return `The HSMs of ${name} are active, and the store is still ${state}. To connect it:\n  ${commandLine(api.target, 'key-store', 'connect', name)}`;
 }
 
-const secretsText = ({ region, target }: ApiClient, clusterId: string, machine: string): string =>
-  `Once you have deleted the secrets from ${machine}, record that for the custody report:\n` +
-  `  ${withTarget(secretsTagCommand(clusterId, 'elsewhere', region), { ...target, region: undefined })}`;
+const secretsText = (api: ApiClient, clusterId: string, machine: string): string =>
+  `Once the secrets are off ${machine}, record that for the custody report:\n  ${removalCommand(api, clusterId)}`;

@@ -19,7 +19,7 @@ import {
   pendingText,
   unreadText,
 } from '../../hsm-client/backup-report.ts';
-import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
+import { describeCluster, deviceOf } from '../../hsm-client/cluster-description.ts';
 import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { backupsText, isInBackup, requireNoRelatedKeys, withoutFileText } from './missing-keys.ts';

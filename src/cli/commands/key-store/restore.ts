@@ -18,7 +18,8 @@ import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { sourceText } from '../../hsm-client/backup-report.ts';
-import { describeCluster, hsmText, trustedAddress } from '../../hsm-client/cluster.ts';
+import { trustedAddress } from '../../hsm-client/cluster.ts';
+import { describeCluster, hsmText } from '../../hsm-client/cluster-description.ts';
 import { readClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { forgetGeneration } from '../../hsm-client/generations.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
@@ -27,7 +28,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { readSecretsFile } from '../../terminal/secrets-file.ts';
+import { isSecretsFile } from '../../terminal/secrets-file.ts';
 import { requireNoneRefused } from './activate-hsms.ts';
 import { addMachineOptions, listHsmMachines } from './machine-options.ts';
 import { backupsText, giveUpText, lackText, requireNoRelatedKeys, withoutFileText } from './missing-keys.ts';
@@ -48,6 +49,7 @@ import {
   readSettled,
 } from './restore-plan.ts';
 import { findClusterSecrets, SECRETS_HELP } from './secrets.ts';
+import { offerToAwaitDisconnection } from './secrets-disk.ts';
 import { clusterNamed } from './store.ts';
 
 const addOptions = optionGroup((command) =>
@@ -183,7 +185,7 @@ async function unlockCluster(api: ApiClient, clusterId: string, name: string, op
     );
   if (!isActivated(cluster))
     throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
-  const secrets = await findClusterSecrets(clusterId, name, options);
+  const secrets = await findClusterSecrets(api, clusterId, name, options);
   const request: RestoreRequest = { api, clusterId, secrets };
   const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
   if (!cluster.Hsms?.length) return { request: { ...request, refused: [] }, hsmsOn };
@@ -193,9 +195,12 @@ async function unlockCluster(api: ApiClient, clusterId: string, name: string, op
 }
 
 async function carryOut(plan: RestorePlan, options: RestoreOptions): Promise<void> {
-  const text = await restoreCluster(plan, options);
-  if (options.json) printJson(await describeCluster(plan.api, plan.clusterId));
-  else print(text);
+  const { api, clusterId } = plan;
+  const { lines, secretsAdvice } = await restoreCluster(plan, options);
+  if (options.json) return printJson(await describeCluster(api, clusterId));
+  print(lines.join('\n'));
+  if (secretsAdvice.length > 0 && !(await offerToAwaitDisconnection(api, clusterId, options)))
+    print(secretsAdvice.join('\n'));
 }
 
 /** Returns the `restore` command with the options that the user has given. */
@@ -205,6 +210,7 @@ function restoreLine(api: ApiClient, name: string, options: Options, ...more: re
   const flags = Object.entries(given).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, value],
   );
+  if (options.exposeSecrets) flags.push('--expose-secrets');
   return commandLine(api.target, 'key-store', 'restore', name, ...flags, ...more);
 }
 
@@ -277,7 +283,7 @@ async function requireBackupOnServer(diagnosis: Diagnosis, options: Options): Pr
   );
   if (!isOwn && target !== 'recovery-key' && target !== 'folder') return;
   const secrets = options.secrets ?? diagnosis.secrets.unlockCodeFile ?? defaultSecretsFolder();
-  const folder = readSecretsFile(secrets) ? dirname(secrets) : secrets;
+  const folder = isSecretsFile(secrets) ? dirname(secrets) : secrets;
   const { AWS_PROFILE = 'default' } = process.env;
   const words = ['init', '--as', 'tenant-hsm-host', '--restore', folder];
   const from = target === 'folder' ? 'its --backup-folder' : 'your copy of its folder hsm-backups';

@@ -20,6 +20,8 @@ import type { ApiClient } from '../../client/api-client.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { isSameMachine } from '../../hsm-client/own-host.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
+import { isLocal, tagSecrets } from '../../hsm-client/secrets-location.ts';
+import { isAtServerAddress, requireOverride } from '../../hsm-client/secrets-reader.ts';
 import { layoutFor } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import {
@@ -40,7 +42,6 @@ import {
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { listHsmMachines, type MachineListing } from './machine-options.ts';
 import type { ClusterOptions } from './options.ts';
-import { isLocal, tagSecrets } from './secrets-location.ts';
 
 export interface SecretsFolder {
   readonly path: string;
@@ -135,6 +136,19 @@ export async function prepareSecretsFolder(api: ApiClient, options: ClusterOptio
   const listing = await listHsmMachines(api);
   const server = await findServer(api, options.data);
   const host = await findTenantHost(listing?.Machines ?? [], options.data);
+  // The reader of the secrets would refuse too, but only once the cluster exists.
+  const ownHosts = (listing?.Machines ?? []).filter(
+    ({ OnServer, MarkedLost }) => !OnServer && MarkedLost === undefined,
+  );
+  if (
+    ownHosts.length > 0 &&
+    host === undefined &&
+    (server !== undefined || (await isAtServerAddress(api, options)))
+  )
+    requireOverride(
+      ownHosts.map(({ Address }) => Address),
+      options,
+    );
   const ownServer = server && (await isOperators(api, server)) ? server : undefined;
   const isAtRisk = server !== undefined || (await isReplacedByRestore(api, options, listing));
   const path = resolve(options.secrets ?? findDefault(host ?? ownServer, isAtRisk));

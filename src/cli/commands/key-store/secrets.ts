@@ -11,6 +11,7 @@ import { dirname, join } from 'node:path';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { checkUnlockCode } from '@lockholm/keys/hsm/client/unlock';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
+import type { ApiClient } from '../../client/api-client.ts';
 import { ADMIN, anchorPath, existingFile, readClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import {
   defaultSecretsFolder,
@@ -18,14 +19,19 @@ import {
   readRecoveryKey,
   recoveryKeysIn,
 } from '../../hsm-client/recovery-key.ts';
+import {
+  openSecretsReader,
+  type ReaderOptions,
+  type SecretsReader,
+} from '../../hsm-client/secrets-reader.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { readSecret } from '../../terminal/secret-input.ts';
-import { readSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
+import { isSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
 import { findInstallations } from './secrets-folder.ts';
 
 export interface ClusterSecrets {
   /** The administrator whose password this is. */
   readonly user: string;
+  readonly reader: SecretsReader;
   /**
    * `unlockCode` and `password` each prompt once if no file has the secret. They are separate, because
    * different people may hold them.
@@ -61,17 +67,18 @@ const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false
  * Returns the secrets file of this cluster, or of the source in its profile, if `given` is that file or its
  * folder.
  */
-async function findFile(given: string, clusterId: string): Promise<string | undefined> {
+async function findFile(
+  reader: SecretsReader,
+  given: string,
+  clusterId: string,
+): Promise<string | undefined> {
   const source = (await readClusterProfile(clusterId))?.sourceClusterId;
   for (const id of source === undefined ? [clusterId] : [clusterId, source]) {
     const path = isFile(given) ? given : join(given, secretsFileName(id));
-    if (readSecretsFile(path)?.clusterId === id) return path;
+    if (reader.readFile(path)?.clusterId === id) return path;
   }
   return undefined;
 }
-
-export const hasSecretsOf = async (given: string, clusterId: string): Promise<boolean> =>
-  (await findFile(given, clusterId)) !== undefined;
 
 /**
  * Like `readClusterSecrets`, but by default looks where `key-store create` wrote the secrets. If they are not
@@ -79,20 +86,19 @@ export const hasSecretsOf = async (given: string, clusterId: string): Promise<bo
  * user gave, is the cluster's id, the file may be that of another cluster.
  */
 export async function findClusterSecrets(
+  api: ApiClient,
   clusterId: string,
   name: string,
-  {
-    secrets: given,
-    user,
-    data,
-  }: { readonly secrets?: string | undefined; readonly user?: string | undefined; readonly data: string },
+  options: ReaderOptions & { readonly secrets?: string | undefined; readonly user?: string | undefined },
 ): Promise<ClusterSecrets> {
+  const { secrets: given, user, data } = options;
+  const reader = await openSecretsReader({ api, clusterId }, options);
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
-  const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
+  const usual = saved && (isSecretsFile(saved) ? saved : dirname(saved));
   const place = given ?? usual ?? findInRecoveryFolder(clusterId, data) ?? defaultSecretsFolder();
-  const own = await findFile(place, clusterId);
-  const file = own ?? (name === clusterId ? await acceptSourceFile(place, clusterId) : undefined);
-  return readSecretsIn(place, file, clusterId, { user, mayPrompt: given === undefined });
+  const own = await findFile(reader, place, clusterId);
+  const file = own ?? (name === clusterId ? await acceptSourceFile(reader, place, clusterId) : undefined);
+  return readSecretsIn(reader, place, file, clusterId, { user, mayPrompt: given === undefined });
 }
 
 const findInRecoveryFolder = (clusterId: string, data: string): string | undefined =>
@@ -105,8 +111,12 @@ const findInRecoveryFolder = (clusterId: string, data: string): string | undefin
  * Rejects with a Failure if its CA differs from the one that is saved for the cluster, because a cluster that
  * was created from a backup has the CA of its source.
  */
-async function acceptSourceFile(path: string, clusterId: string): Promise<string | undefined> {
-  const kept = readSecretsFile(path);
+async function acceptSourceFile(
+  reader: SecretsReader,
+  path: string,
+  clusterId: string,
+): Promise<string | undefined> {
+  const kept = reader.readFile(path);
   if (kept === undefined) return undefined;
   const saved = await readFileIfExists(anchorPath(clusterId));
   if (saved === undefined) return path;
@@ -122,17 +132,22 @@ async function acceptSourceFile(path: string, clusterId: string): Promise<string
 
 /**
  * Reads a cluster's secrets from the file or folder `given`. The stored password is used only for `admin`.
- * Rejects with a Failure if the secrets are not found.
+ * Resolves with undefined if the secrets are not there.
  */
-export const readClusterSecrets = async (
+export async function readClusterSecrets(
+  reader: SecretsReader,
   given: string,
   clusterId: string,
   user?: string,
-): Promise<ClusterSecrets> =>
-  readSecretsIn(given, await findFile(given, clusterId), clusterId, { user, mayPrompt: false });
+): Promise<ClusterSecrets | undefined> {
+  const file = await findFile(reader, given, clusterId);
+  return file === undefined
+    ? undefined
+    : readSecretsIn(reader, given, file, clusterId, { user, mayPrompt: false });
+}
 
-function missingSecrets(given: string, clusterId: string): Failure {
-  const other = readSecretsFile(given)?.clusterId;
+function missingSecrets(reader: SecretsReader, given: string, clusterId: string): Failure {
+  const other = reader.readFile(given)?.clusterId;
   const lines = [
     `${given} does not have the secrets of ${clusterId}: pass the file ${secretsFileName(clusterId)}, or its folder, with --secrets.`,
     other === undefined
@@ -143,22 +158,23 @@ function missingSecrets(given: string, clusterId: string): Failure {
 }
 
 async function readSecretsIn(
+  reader: SecretsReader,
   given: string,
   file: string | undefined,
   clusterId: string,
   { user = ADMIN, mayPrompt }: { readonly user: string | undefined; readonly mayPrompt: boolean },
 ): Promise<ClusterSecrets> {
-  const kept = file === undefined ? undefined : readSecretsFile(file);
-  if (kept === undefined && !mayPrompt) throw missingSecrets(given, clusterId);
+  const kept = file === undefined ? undefined : reader.readFile(file);
+  if (kept === undefined && !mayPrompt) throw missingSecrets(reader, given, clusterId);
   const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept?.trustAnchor;
-  if (trustAnchor === undefined) throw missingSecrets(given, clusterId);
+  if (trustAnchor === undefined) throw missingSecrets(reader, given, clusterId);
   const unlockCodeFile = kept?.unlockCode && file;
   const passwordFile = user === ADMIN ? kept?.password && file : undefined;
   // The other recovery keys in the folder are needed if the cluster has moved to another machine.
   const own = file === undefined || kept?.recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
   const recoveryKeys = file === undefined ? [] : [...own, ...(await recoveryKeysIn(dirname(file)))];
   const read = (name: string, file: string | undefined, variable: string, question: string) =>
-    readSecret({
+    reader.read({
       name,
       option: '--secrets',
       file,
@@ -171,6 +187,7 @@ async function readSecretsIn(
   let password: Promise<string> | undefined;
   return {
     user,
+    reader,
     unlockCode: () =>
       (unlockCode ??= read('unlock code', unlockCodeFile, HSM_UNLOCK_CODE, `Unlock code of ${clusterId}`)),
     password: () => (password ??= read('password', passwordFile, HSM_PASSWORD, `Password of ${user}`)),

@@ -7,7 +7,7 @@ import { ApiClient } from '../../client/api-client.ts';
 import { parseAlias } from '../../client/key-alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from '../../client/named-key.ts';
 import { addTaskOptions } from '../../client/task.ts';
-import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
+import { describeCluster, deviceOf } from '../../hsm-client/cluster-description.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';

@@ -1,13 +1,13 @@
 /**
- * Runs an HSM host: a separate machine that runs HSMs for a server. With a profile, the host also registers
- * itself in that tenant's account. See docs/deployment/hosts.md.
+ * Runs an HSM host: a separate machine that runs HSMs for a server. A tenant's host also reports its
+ * address to that server. See docs/deployment/hosts.md.
  */
 import type { BackupTarget } from '@lockholm/keys/hsm-host/backup-target';
 import type { HostFolder, ServedHsms } from '@lockholm/server/supervisor/served-hsms';
 import type { Settings } from '@lockholm/settings/settings';
 import { peekSettings } from '@lockholm/settings/sources';
 import type { AddOptions } from '../../enrollment/tenant-host.ts';
-import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
+import { addAtStart, defaultListen, openHostServer } from '../../enrollment/tenant-host.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
@@ -37,14 +37,15 @@ export async function runHsmHost(
   const options: AddOptions = profile
     ? { data, profile, ...(zones?.length && { zones: zones.join() }), ...(address && { address }) }
     : { data };
-  const api = profile ? await openAccount(options) : undefined;
-  const given = api === undefined || hasListen ? flags : { ...flags, listen: await defaultListen(api) };
+  const server = profile ? await openHostServer(options) : undefined;
+  const given =
+    server === undefined || hasListen ? flags : { ...flags, listen: await defaultListen(server.api) };
   const target = await chooseBackupTarget(options, folder);
   const host = await start(given, target);
   const use =
-    api === undefined
+    server === undefined
       ? `${howToEnroll(data)}\nA server can create and remove HSMs here, but cannot open them.`
-      : await addAtStart(api, host, options);
+      : await addAtStart(server, host, options);
   print(
     `Lockholm ${host.version} keeps HSMs at ${host.address} (data: ${data}).\n\n${use}` +
       `\n\n${backupTargetText(target)}` +

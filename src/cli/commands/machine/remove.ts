@@ -42,7 +42,7 @@ async function removeOwn(name: string, options: Options): Promise<void> {
   if (options.json) printJson({ MachineId });
   else
     print(
-      `${MachineId} is removed. Its files stay. Its next start would add it again, so run there:\n` +
+      `${MachineId} is removed, and its credential has ended. Its files stay. To stop its service, run there:\n` +
         '  systemctl --user disable --now lockholm',
     );
 }

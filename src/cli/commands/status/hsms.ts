@@ -1,6 +1,6 @@
 /** Formats the sections of `lockholm status` about HSM clusters and custom key stores. */
 
-import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+import { onTenantHosts, restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { HsmStatus, ShownCluster, ShownKeyStore } from '@lockholm/cloudhsm/operator/hsm-status';
 import { namedKeys } from '../../hsm-client/backup-report.ts';
 
@@ -27,18 +27,21 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
     ...[...revertedText(cluster), ...lackingText(cluster), ...backupText(cluster)].map((line) => `  ${line}`),
   ]);
 
-const revertedText = ({ ClusterId, Region, RevertedHsms }: ShownCluster): readonly string[] =>
-  RevertedHsms === undefined
+const restoreLine = ({ ClusterId, Region, TenantHosts }: ShownCluster): string =>
+  `  ${onTenantHosts(restoreCommand(ClusterId, Region), TenantHosts)}`;
+
+const revertedText = (cluster: ShownCluster): readonly string[] =>
+  cluster.RevertedHsms === undefined
     ? []
-    : [`REVERTED to an earlier state: ${RevertedHsms.join(', ')}`, `  ${restoreCommand(ClusterId, Region)}`];
+    : [`REVERTED to an earlier state: ${cluster.RevertedHsms.join(', ')}`, restoreLine(cluster)];
 
 function lackingText(cluster: ShownCluster): readonly string[] {
-  const { ClusterId, Region, Hsms, KeysMissingFromHsms: keys, IsRecoverable } = cluster;
+  const { Hsms, KeysMissingFromHsms: keys, IsRecoverable } = cluster;
   if (keys.length === 0) return [];
   const lacking = Hsms.length === 0 ? 'NO HSM has its KMS keys' : 'its HSMs LACK KMS keys';
   return [
     `${lacking} (${keys.length}): ${namedKeys(keys)}`,
-    IsRecoverable ? `  ${restoreCommand(ClusterId, Region)}` : '  No backup has those keys.',
+    IsRecoverable ? restoreLine(cluster) : '  No backup has those keys.',
   ];
 }
 

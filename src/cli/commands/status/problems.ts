@@ -37,13 +37,16 @@ export async function findRecoveryProblems(
 
 /**
  * Says how to get the credentials for the command that unlocks the operator's own HSMs. A server with a
- * recovery folder has none in its data folder.
+ * recovery folder has none in its data folder. HSMs on a tenant's host are not unlocked from here.
  */
 export function unlockText(status: Status, settings: Settings): readonly string[] {
   const { recoveryFolder: folder, signInAccount } = settings;
   const isLocked = status.Problems.some(({ Kind }) => Kind === 'HsmsLocked');
   if (!isLocked || folder === null || !isOfServer(status, settings)) return [];
-  const owners = new Set(status.HsmClusters.map(({ AccountId }) => AccountId));
+  const locked = status.HsmClusters.filter(
+    ({ Hsms, TenantHosts }) => TenantHosts.length === 0 && Hsms.some(({ State }) => State === 'locked'),
+  );
+  const owners = new Set(locked.map(({ AccountId }) => AccountId));
   const accounts = [...owners].filter((id) => id === FIRST_ACCOUNT || id === signInAccount);
   if (accounts.length === 0) return [];
   const file = quoteForShell(join(folder, 'credentials'));

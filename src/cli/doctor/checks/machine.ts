@@ -2,13 +2,9 @@
  * The checks of `lockholm doctor` for a key host, HSM host or volume host. The entry in `machineKinds` lists
  * the checks that apply to each kind.
  */
+
 import { existsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
-import * as kms from '@lockholm/base/aws/shapes/kms';
-import * as model from '@lockholm/base/aws/shapes/lockholm';
-import { isDisconnected } from '@lockholm/base/aws/usability';
-import { messageOf } from '@lockholm/base/errors';
+import { join } from 'node:path';
 import { isInMemory } from '@lockholm/base/files/disks';
 import { assertDefined } from '@lockholm/base/ids';
 import { readBackupTarget } from '@lockholm/keys/hsm-host/backup-target';
@@ -16,14 +12,8 @@ import { waitingFor } from '@lockholm/keys/seal/state';
 import { type MachineCheck, machineKinds } from '@lockholm/platform/machines/kinds';
 import type { KindName } from '@lockholm/platform/machines/names';
 import { findFolderUser } from '@lockholm/server/supervisor/claim-folder';
-import { ApiClient } from '../../client/api-client.ts';
-import type { ProfileOptions } from '../../client/api-profile.ts';
-import { commandLine, withTarget } from '../../client/command-line.ts';
 import { callKeyHost, describeMachine } from '../../client/key-host-client.ts';
 import { describeSeal, sealAdvice } from '../../client/seal-state.ts';
-import { declareOwnMachine } from '../../enrollment/tenant-host.ts';
-import { describeCluster } from '../../hsm-client/cluster.ts';
-import { isSameMachine } from '../../hsm-client/own-host.ts';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, fault, note, passUnless, problem, skipped } from '../check.ts';
@@ -33,17 +23,12 @@ import { dataChecks } from './data.ts';
 import { checkListeners } from './listen.ts';
 import { operationChecks, startLine } from './operation.ts';
 import { checkSwap } from './swap.ts';
+import { checkAccount, initLine } from './tenant-host.ts';
 
 const RESTORE = 'lockholm init --restore RECOVERY-FOLDER';
 const NEEDS_KEY_HOST = skipped('The key host is not running.');
 
 const kindOf = ({ kind }: DoctorContext) => machineKinds[assertDefined(kind, 'kind of machine')];
-
-/** Returns the command line that repeats `init` on this machine, with more flags. */
-function initLine({ kind, file, manager }: DoctorContext, flags: string): string {
-  const folder = file && manager.length > 0 ? ` --folder ${quoteForShell(dirname(file))}` : '';
-  return `lockholm init --as ${kind}${folder} ${flags}`;
-}
 
 const running: Check = async (doctorContext) => {
   const { settings, outage } = doctorContext;
@@ -138,72 +123,6 @@ const hsmBackup: Check = async (doctorContext) =>
       ),
   );
 
-/** Checks that this host is registered in the tenant's account, and that the server is connected to it. */
-const account: Check = async (doctorContext) => {
-  const { data, servers } = doctorContext.settings;
-  const profile = servers.profile ?? undefined;
-  const list = commandLine({ profile }, 'machine', 'list');
-  const { inspectHostFolder } = await import('@lockholm/server/supervisor/serve-hsms');
-  const { hostId } = await inspectHostFolder(data);
-  try {
-    const api = await ApiClient.open({ data, profile });
-    const { Machines } = await api.call(model, 'ListHsmMachines', {});
-    const own = Machines.find((machine) => isSameMachine(machine, hostId));
-    if (own === undefined) return fault('The account lacks this machine. Each start adds it again.', list);
-    if (own.MarkedLost !== undefined)
-      return fault('This machine was marked as lost, and the server refuses it.', list);
-    return passUnless(
-      !own.Connected && fault(own.Problem ?? 'The server is not connected.', list),
-      !own.OnServer &&
-        own.Provider === undefined &&
-        problem(
-          'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own, and stands on your own premises:',
-          declareOwnMachine(own.MachineId, profile),
-        ),
-      ...(own.Clusters ?? []).map(
-        ({ ClusterId, Region: region, SecretsProblem }) =>
-          SecretsProblem !== undefined &&
-          fault(SecretsProblem, withTarget(secretsTagCommand(ClusterId, 'elsewhere', region), { profile })),
-      ),
-      ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),
-    );
-  } catch (error) {
-    return fault(messageOf(error), list);
-  }
-};
-
-/**
- * Returns a finding for each cluster with an inactive or reverted HSM on this host. As in `lockholm status`,
- * an inactive HSM is a problem if the cluster's keys cannot be used, unless their owner has disconnected the
- * key store.
- */
-const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileOptions) =>
-  Array.fromAsync(Clusters, async ({ ClusterId, Region: region, HsmIds }) => {
-    const api = await ApiClient.open({ ...options, region });
-    const cluster = await describeCluster(api, ClusterId);
-    const own = cluster.Hsms?.filter(({ HsmId = '' }) => HsmIds.includes(HsmId)) ?? [];
-    const reverted = own.find(({ StateCode }) => StateCode === 'REVERTED');
-    if (reverted !== undefined)
-      return problem(
-        `${reverted.HsmId} of ${ClusterId} was reverted to an earlier state.`,
-        commandLine({ profile: options.profile, region }, 'key-store', 'restore', ClusterId),
-        ClusterId,
-      );
-    const hsm = own.find(({ State }) => State !== 'ACTIVE');
-    if (hsm === undefined) return false;
-    const detail = `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd();
-    const unlock = commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId);
-    const isOutage = cluster.State === 'DEGRADED' && !(await hasDisconnectedStore(api, ClusterId));
-    return isOutage ? problem(detail, unlock, ClusterId) : note(detail, unlock);
-  });
-
-/** Whether the cluster's key store is known to be disconnected. The profile may be denied the call. */
-async function hasDisconnectedStore(api: ApiClient, clusterId: string): Promise<boolean> {
-  const found = await api.call(kms, 'DescribeCustomKeyStores', {}).catch(() => undefined);
-  const store = found?.CustomKeyStores?.find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
-  return isDisconnected(store?.ConnectionState);
-}
-
 export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
   running,
   service: operationChecks.service,
@@ -218,7 +137,7 @@ export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
   'seal-copy': sealCopy,
   'use-record': useRecord,
   'hsm-backup': hsmBackup,
-  account,
+  account: checkAccount,
 };
 
 /** Returns the checks for a kind of host. */

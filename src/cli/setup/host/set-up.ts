@@ -93,9 +93,13 @@ function planFor(name: KindName, given: Answers, restore: string | undefined): H
   const keepsFolder = restore === undefined || (kind.owner === 'tenant' && existsSync(layout.settings));
   const recovery = keepsFolder ? {} : { 'recovery-folder': resolve(restore) };
   const copy = restore && join(resolve(restore), settingsCopyFor(listOf(given.zones)));
-  const plan = planMachine(name, layout, { ...earlierAnswers(name, layout, copy), ...recovery, ...given });
-  if (existsSync(layout.settings)) requireSameAnswers(plan);
-  return plan;
+  const earlier = earlierAnswers(name, layout, copy);
+  const answers = { ...earlier, ...recovery, ...given };
+  // The profile may differ, because any administrator can repeat the setup of a tenant's host.
+  const { profile } = earlier;
+  if (existsSync(layout.settings))
+    requireSameAnswers(planMachine(name, layout, { ...answers, ...(profile && { profile }) }));
+  return planMachine(name, layout, answers);
 }
 
 /**

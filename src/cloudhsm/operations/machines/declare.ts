@@ -5,18 +5,19 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import { accessDenied, ServiceError, validationError } from '@lockholm/base/errors';
+import { ServiceError, validationError } from '@lockholm/base/errors';
 import { OWN_PREMISES, parseJurisdiction, unknownJurisdiction } from '@lockholm/custody-rules/jurisdictions';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { type MachineProvider, tenantMachineTable } from '../../model/machine.ts';
 import type { MachineParts } from './manage.ts';
+import { requireOwnCaller } from './own-caller.ts';
 
 /** The most hosting providers that a machine can have had. All of them stay on record. */
 const MAX_PROVIDERS = 8;
 /** The most earlier addresses that are recorded as the account's own hardware. Older ones count as rented. */
 const MAX_OWN_ADDRESSES = 64;
-const operation = operationsOf<typeof model, Pick<MachineParts, 'rows'>>();
+const operation = operationsOf<typeof model, Pick<MachineParts, 'rows' | 'live'>>();
 
 /** Declares the hosting provider of a machine at its current address. */
 export const declareHsmMachine = operation('DeclareHsmMachine', {
@@ -24,13 +25,8 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
   accepts: 'all',
   readOnly: false,
   audit: ['MachineId', 'Provider', 'Jurisdictions'],
-  async run({ MachineId: id, Provider: name, Jurisdictions = [] }, call, _, { rows }) {
-    // Refuse role sessions. A declaration can make the custody report look safer, and a role session may
-    // belong to an external principal.
-    if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
-      throw accessDenied(
-        'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
-      );
+  async run({ MachineId: id, Provider: name, Jurisdictions = [] }, call, _, { rows, live }) {
+    requireOwnCaller(call, live.current.signInAccount);
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
     if (name === OWN_PREMISES && Jurisdictions.length > 0)
       throw validationError(

@@ -1,38 +1,42 @@
 /**
- * The operations with which a tenant manages its own HSM machines: AddHsmMachine, ListHsmMachines,
- * MarkHsmMachineLost and RemoveHsmMachine. They belong to the `lockholm` service.
+ * The operations with which a tenant manages its own HSM machines: AddHsmMachine, ReportHsmMachine,
+ * ListHsmMachines, MarkHsmMachineLost and RemoveHsmMachine. They belong to the `lockholm` service.
  */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import { accessDenied, ServiceError, validationError } from '@lockholm/base/errors';
+import { ServiceError, validationError } from '@lockholm/base/errors';
 import { encodeBinding } from '@lockholm/keys/engine/protocol/binding';
 import type { Engine } from '@lockholm/keys/engine/protocol/messages';
 import { hostAheadRow } from '@lockholm/keys/hosts/last-commit';
 import { tenantMachineId } from '@lockholm/keys/hsm-host/tenant-machine-id';
+import { unrecognized } from '@lockholm/platform/auth/signature-errors';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { joinChanges, settingTable } from '@lockholm/platform/database/table';
 import { operationsOf } from '@lockholm/platform/service/operation';
-import { noResource } from '@lockholm/platform/service/resolvers';
+import type { SignInSettings } from '@lockholm/platform/service/platform';
+import { anyCaller, noResource } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm } from '../../dependencies.ts';
 import { markHsmsLost } from '../../lifecycle/mark-lost.ts';
-import { describeUncopiedSecrets } from '../../lifecycle/uncopied-secrets.ts';
 import type { MachineConnections } from '../../machines/connections.ts';
-import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../../model/cluster.ts';
+import { createCredential } from '../../machines/credential.ts';
+import { clusterTable, type HsmRecord, membersOf } from '../../model/cluster.ts';
 import { hsmLimitTable } from '../../model/cluster-lookup.ts';
 import {
   bindingOf,
   isAllowedAddress,
   isCanonicalAddress,
   notAllowed,
-  presentProvider,
   type TenantMachine,
   tenantMachineTable,
 } from '../../model/machine.ts';
+import { describeMachine } from './describe.ts';
+import { requireOwnCaller } from './own-caller.ts';
 
 export interface MachineParts {
   readonly rows: Rows;
   readonly engine: Engine;
+  readonly live: { readonly current: Pick<SignInSettings, 'signInAccount'> };
   readonly cloudHsm: CloudHsm & {
     readonly machines: MachineConnections;
   };
@@ -44,30 +48,21 @@ const conflict = (message: string) => new ServiceError('ConflictException', mess
 const listMachines = (rows: Rows, account: string) =>
   Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
 
-/** Adds a machine, or updates the address, key and zones of the machine with this `HostId`. */
+/** Adds a machine, or replaces the address, key, zones and credential of the machine with this `HostId`. */
 export const addHsmMachine = operation('AddHsmMachine', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
-  audit: ['Address', 'Port', 'Zones'],
+  audit: ['Address', 'Port', 'Zones', 'CreateCredential'],
   async run(
-    { HostId, Address: host, Port: port, Key, Zones: zones = [] },
+    { HostId, Address: host, Port: port, Key, Zones: zones = [], CreateCredential },
     call,
     _,
-    { rows, engine, cloudHsm },
+    { rows, engine, live, cloudHsm },
   ) {
     const { account, caller } = call;
-    // Refuse role sessions. The custody report attributes the machine to the account, but a role session may
-    // belong to an external principal.
-    if (caller.type !== 'Root' && caller.type !== 'IAMUser')
-      throw accessDenied(
-        'Only a user of the account, or its root, can add an HSM machine. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
-      );
-    if (!isCanonicalAddress(host))
-      throw validationError(
-        'Address must be an IP address in its shortest form, such as 192.0.2.7 or 2001:db8::7.',
-      );
-    if (!isAllowedAddress(host, cloudHsm.allowList())) throw validationError(notAllowed(host));
+    requireOwnCaller(call, live.current.signInAccount);
+    requireAllowed(host, cloudHsm);
     if (cloudHsm.host.find({ account, machine: HostId }) !== undefined)
       throw conflict('The settings of the server name this machine already. Start it without --profile.');
     const id = tenantMachineId(account, HostId);
@@ -78,30 +73,36 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const limit = await rows.get(hsmLimitTable, limitId);
     const all = await listMachines(rows, account);
     const stored = all.find((each) => each.id === rowId);
-    if (stored?.value.markedLost !== undefined)
-      throw new ServiceError(
-        'MachineMarkedLostException',
-        `This machine was marked as lost, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm machine remove ${id}`,
-      );
+    if (stored !== undefined) refuseLost(stored.value);
     requirePlace(
       zones,
       all.flatMap((each) => (each === stored || each.value.markedLost !== undefined ? [] : each.value)),
     );
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
+    const credential = CreateCredential ? createCredential(rowId, call) : undefined;
+    // A change of address by another caller counts as a new addition, so that the custody report names who
+    // gave the address.
+    const isKnown =
+      stored !== undefined && (stored.value.host === host || stored.value.addedBy === caller.arn);
+    const { credential: _ended, ...kept }: Partial<TenantMachine> = isKnown ? stored.value : {};
     const machine: TenantMachine = {
-      // A change of address by another caller counts as a new addition, so that the custody report names who
-      // gave the address.
-      ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
-        ? stored.value
-        : { account, id, addedBy: caller.arn, added: call.time }),
+      account,
+      id,
+      addedBy: caller.arn,
+      added: call.time,
+      ...kept,
+      ...(credential && { credential: credential.record }),
       host,
       port,
       zones,
       wasOnServer: stored?.value.wasOnServer || cloudHsm.host.isServerAddress(host),
       token: Buffer.from(token).toString('base64'),
     };
-    call.record.responseElements = { machineId: id };
+    call.record.responseElements = {
+      machineId: id,
+      ...(credential && { credentialId: credential.record.id }),
+    };
     await call.commit(
       joinChanges(
         tenantMachineTable.upsert(rowId, stored, machine),
@@ -109,9 +110,54 @@ export const addHsmMachine = operation('AddHsmMachine', {
       ),
     );
     await cloudHsm.machines.load(rowId);
-    return { MachineId: id };
+    return { MachineId: id, Credential: credential?.secret };
   },
 });
+
+/**
+ * Describes the calling machine, and updates its address. Only `machineAuthenticator` authenticates this
+ * operation, so no policy applies.
+ */
+export const reportHsmMachine = operation('ReportHsmMachine', {
+  on: anyCaller,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['Endpoint'],
+  async run({ Endpoint }, call, _, { rows, cloudHsm }) {
+    const { account, principalId, accessKeyId } = call.caller;
+    const stored = await rows.get(tenantMachineTable, `${account}/${principalId}`);
+    // The credential may have ended since it was authenticated. If it ends later, the commit conflicts.
+    if (stored?.value.credential === undefined || stored.value.credential.id !== accessKeyId)
+      throw unrecognized();
+    if (Endpoint === undefined) return { Machine: await describeMachine(stored.value, cloudHsm) };
+    const { Address: host, Port: port } = Endpoint;
+    refuseLost(stored.value);
+    requireAllowed(host, cloudHsm);
+    // Such an address would make the custody report count the machine as the operator's, permanently.
+    if (!stored.value.wasOnServer && cloudHsm.host.isServerAddress(host))
+      throw validationError(`${host} is an address of the server, and not of this machine.`);
+    const machine = { ...stored.value, host, port };
+    await call.commit(tenantMachineTable.update(stored, machine));
+    await cloudHsm.machines.load(stored.id);
+    return { Machine: await describeMachine(machine, cloudHsm) };
+  },
+});
+
+function requireAllowed(host: string, { allowList }: CloudHsm): void {
+  if (!isCanonicalAddress(host))
+    throw validationError(
+      'Address must be an IP address in its shortest form, such as 192.0.2.7 or 2001:db8::7.',
+    );
+  if (!isAllowedAddress(host, allowList())) throw validationError(notAllowed(host));
+}
+
+function refuseLost({ id, markedLost }: TenantMachine): void {
+  if (markedLost === undefined) return;
+  throw new ServiceError(
+    'MachineMarkedLostException',
+    `This machine was marked as lost, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm machine remove ${id}`,
+  );
+}
 
 /** Throws unless the account may have another machine, and none of the others gets the same zones. */
 function requirePlace(zones: readonly string[], others: readonly TenantMachine[]): void {
@@ -134,36 +180,7 @@ export const listHsmMachines = operation('ListHsmMachines', {
   audit: [],
   async run(_input, { account }, _, { rows, cloudHsm }) {
     const machines = await listMachines(rows, account);
-    // No quota limits the deleted clusters, so keep only those that are on a machine.
-    const clusters: ClusterRecord[] = [];
-    for await (const { value: cluster } of cloudHsm.clusters.everywhere(`${account}/`))
-      if (machines.some(({ value }) => clusterOn(value.id, cluster).length > 0)) clusters.push(cluster);
-    const secretsProblemOf = (cluster: ClusterRecord) => {
-      const SecretsProblem = describeUncopiedSecrets(
-        cluster,
-        clusters.filter(({ family }) => family === cluster.family),
-      );
-      return SecretsProblem !== undefined && { SecretsProblem };
-    };
-    const Machines = machines.map(({ id, value }) => {
-      const client = cloudHsm.machines.clientOf(id);
-      return {
-        MachineId: value.id,
-        Address: value.host,
-        Port: value.port,
-        Zones: value.zones,
-        AddedBy: value.addedBy,
-        Added: value.added,
-        OnServer: value.wasOnServer,
-        Provider: presentProvider(value)?.name,
-        Connected: client?.machineId !== undefined,
-        ...(client?.problem !== undefined && { Problem: client.problem }),
-        ...(value.markedLost !== undefined && { MarkedLost: value.markedLost }),
-        Clusters: clusters.flatMap((cluster) =>
-          clusterOn(value.id, cluster).map((shown) => ({ ...shown, ...secretsProblemOf(cluster) })),
-        ),
-      };
-    });
+    const Machines = await Array.fromAsync(machines, ({ value }) => describeMachine(value, cloudHsm));
     const { host, images } = cloudHsm;
     return {
       Machines,
@@ -172,12 +189,6 @@ export const listHsmMachines = operation('ListHsmMachines', {
     };
   },
 });
-
-function clusterOn(machine: string, { region, id, state, hsms, lost = [] }: ClusterRecord) {
-  const isThere = (hsm: HsmRecord): boolean => hsm.machine === machine;
-  if (state === 'DELETED' || ![...hsms, ...lost].some(isThere)) return [];
-  return [{ Region: region, ClusterId: id, HsmIds: hsms.filter(isThere).map((hsm) => hsm.id) }];
-}
 
 async function requireMachine(rows: Rows, account: string, id: string) {
   const stored = await rows.get(tenantMachineTable, `${account}/${id}`);

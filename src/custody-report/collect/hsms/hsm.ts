@@ -84,7 +84,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context.callers, holding.material, sharing)),
     ...factsOfDevice(context, holding),
     ...(isHardware(context, holding) ? [] : hsmExposures(context, holding)),
-    ...placesOfSecrets(context, cluster).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
+    ...placesOfSecrets(context, cluster).flatMap((saved) => savedSecretsFacts(context, holding, saved)),
     ...secretExposures,
   ];
 }
@@ -174,9 +174,10 @@ function placesOfSecrets(context: HsmContext, cluster: HsmCluster): readonly Sec
 
 function savedSecretsFacts(
   context: HsmContext,
-  { id, members }: HsmCluster,
+  holding: ClusterWithMaterial,
   { place, host, isThere }: SecretsPlace,
 ): readonly Fact[] {
+  const { id, members } = holding.cluster;
   const secrets = [unlockName(id), administratorName(id)];
   const remote = members.filter((member) => hostOf(context, member.host) !== host);
   return [
@@ -190,6 +191,15 @@ function savedSecretsFacts(
       assumed('if the server reaches the HSMs, others can too'),
       ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
     ),
+    // The server can add an HSM on its own machine. An HSM that an administrator approves receives every key.
+    ...(host === context.machine.host && remote.length > 0
+      ? withBasis(assumed("the administrator's password admits an HSM that the server has added"), {
+          fact: 'stored',
+          secret: storedSecret(holding),
+          place,
+          under: administratorName(id),
+        })
+      : []),
   ];
 }
 

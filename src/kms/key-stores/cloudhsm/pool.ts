@@ -9,7 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { AdaptiveQueue } from '@lockholm/base/scheduling/adaptive-queue';
 import { currentParty } from '@lockholm/base/scheduling/party';
 import { repeat } from '@lockholm/base/scheduling/repeat';
-import { openStoreCommand, restoreCommand } from '@lockholm/base/text/hsm-commands';
+import { onTenantHosts, openStoreCommand, restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { HsmError, type HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
 import type { KeyStoreRecord } from '../../model/cloudhsm-key-store.ts';
 import type { HsmClusters, HsmMember } from '../../model/hsm-clusters.ts';
@@ -63,7 +63,7 @@ export class StorePool {
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
   /** Creates the error that says what the owner must do, if the HSMs' states explain an outage. */
-  #outage: ((store: KeyStoreRecord) => HsmError) | undefined;
+  #outage: (() => HsmError) | undefined;
   #refreshing = false;
   #closed = false;
   /** The refusal that ended the pool, if there was one. */
@@ -165,7 +165,7 @@ export class StorePool {
     const failures = [...this.#members.values()].flatMap(({ failure }) => failure ?? []);
     return (
       failures.find(isRefusal) ??
-      this.#outage?.(this.store) ??
+      this.#outage?.() ??
       failures[0] ??
       new HsmError('unavailable', 'no HSM of the cluster answers')
     );
@@ -184,7 +184,7 @@ export class StorePool {
       const cluster = await clusters.find(store, store.clusterId);
       if (cluster?.hasDevice)
         this.#deviceQueue ??= new AdaptiveQueue(() => new HsmError('busy', 'its device is busy'));
-      this.#syncMembers(cluster?.hsms ?? []);
+      this.#syncMembers(cluster?.hsms ?? [], cluster?.tenantHosts);
     } catch (error) {
       this.#parts.warn('the HSMs of a key store were not found', { store: this.#parts.store.id, error });
     } finally {
@@ -192,10 +192,11 @@ export class StorePool {
     }
   }
 
-  #syncMembers(hsms: readonly HsmMember[]): void {
+  #syncMembers(hsms: readonly HsmMember[], tenantHosts: TenantHosts): void {
     if (this.#closed) return;
     const areDead = hsms.every(({ isDead }) => isDead);
-    this.#outage = hsms.some(({ state }) => state === 'locked') ? allLocked : areDead ? allDead : undefined;
+    const outage = hsms.some(({ state }) => state === 'locked') ? allLocked : areDead ? allDead : undefined;
+    this.#outage = outage && (() => outage(this.store, tenantHosts));
     const present = new Map(hsms.map((hsm) => [hsm.id, hsm]));
     for (const [id, member] of this.#members) {
       if (isUnchanged(member.hsm, present.get(id))) continue;
@@ -245,18 +246,20 @@ const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is.certification?.certificate === was.certification?.certificate &&
   is.certification?.trustAnchor === was.certification?.trustAnchor;
 
+type TenantHosts = readonly string[] | undefined;
+
 /**
  * Creates an error that explains how to unlock the HSMs. The KMS caller sees the message, because the tenant,
  * not the operator, has the code that unlocks them.
  */
-const allLocked = ({ clusterId, region }: KeyStoreRecord): HsmError =>
+const allLocked = ({ clusterId, region }: KeyStoreRecord, tenantHosts: TenantHosts): HsmError =>
   new HsmError(
     'state',
-    `its HSMs are locked, as after every restart. To unlock them: ${openStoreCommand(clusterId, region)}`,
+    `its HSMs are locked, as after every restart. To unlock them: ${onTenantHosts(openStoreCommand(clusterId, region), tenantHosts)}`,
   );
 
-const allDead = ({ clusterId, region }: KeyStoreRecord): HsmError =>
+const allDead = ({ clusterId, region }: KeyStoreRecord, tenantHosts: TenantHosts): HsmError =>
   new HsmError(
     'state',
-    `its HSMs are halted, erased or deleted, or their files are missing. To restore them: ${restoreCommand(clusterId, region)}`,
+    `its HSMs are halted, erased or deleted, or their files are missing. To restore them: ${onTenantHosts(restoreCommand(clusterId, region), tenantHosts)}`,
   );

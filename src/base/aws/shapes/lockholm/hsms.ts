@@ -18,8 +18,13 @@ const machineCluster = structure(
     ClusterId: hsmResourceId,
     HsmIds: doc(listOf(hsmResourceId), 'Its HSMs on the machine that are not marked as lost.'),
     SecretsProblem: doc(text, 'Why a restore would lack the secrets of the cluster, and what to do.'),
+    HsmProblem: doc(
+      structure({ Message: text, IsReverted: flag, IsOutage: flag }),
+      'Present if one of those HSMs is reverted or not active. IsOutage means that the keys of the cluster ' +
+        'cannot be used, although their owner has not disconnected its key store.',
+    ),
   },
-  ['SecretsProblem'],
+  ['SecretsProblem', 'HsmProblem'],
 );
 export type MachineCluster = ValueOf<typeof machineCluster>;
 
@@ -142,10 +147,22 @@ export const hsmOperations = declareOperations({
         Port: machinePort,
         Key: machineKey,
         Zones: machineZones,
+        CreateCredential: doc(
+          flag,
+          'Creates a credential for ReportHsmMachine. Any earlier one ends either way.',
+        ),
       },
-      ['Zones'],
+      ['Zones', 'CreateCredential'],
     ),
-    output: structure({ MachineId: machineId }),
+    output: structure({ MachineId: machineId, Credential: { ...text, sensitive: true } }, ['Credential']),
+  },
+
+  ReportHsmMachine: {
+    documentation:
+      'Describes the calling machine, and updates its address if one is given. The request is not signed, ' +
+      'but has the header "Authorization: Bearer CREDENTIAL", with the credential from AddHsmMachine.',
+    input: structure({ Endpoint: structure({ Address: machineAddress, Port: machinePort }) }, ['Endpoint']),
+    output: structure({ Machine: hsmMachine }),
   },
 
   DeclareHsmMachine: {

@@ -9,8 +9,9 @@ const deletedCredential = structure(
     WasActive: doc(flag, 'False for an access key that was inactive, and so needs no replacement.'),
     UserName: doc(text, 'Present for the access key of an IAM user.'),
     ProxyArn: doc(text, 'Present for the credential of an XKS proxy.'),
+    MachineAddress: doc(text, 'Present for the credential of an HSM machine.'),
   },
-  ['UserName', 'ProxyArn'],
+  ['UserName', 'ProxyArn', 'MachineAddress'],
 );
 export type DeletedCredential = ValueOf<typeof deletedCredential>;
 
@@ -52,7 +53,7 @@ export const theftOperations = declareOperations({
 
   SecureAccount: {
     documentation:
-      'After a theft of seal and data, deletes the access keys and XKS proxy credentials that the ' +
+      'After a theft of seal and data, deletes the credentials of users, XKS proxies and HSM machines that the ' +
       'thief may have, whatever their status, ends the sessions of the account, and lists the permissions ' +
       'that the thief may have added. ' +
       'A root access key from the operator or from CreateRecoveryKey must sign the call.',
@@ -68,10 +69,7 @@ export const theftOperations = declareOperations({
     ),
     output: structure({
       IsSecured: doc(flag, 'Whether the permissions are confirmed.'),
-      Deleted: doc(
-        listOf(deletedCredential),
-        'The access keys and XKS proxy credentials that this call has deleted.',
-      ),
+      Deleted: doc(listOf(deletedCredential), 'The credentials that this call has deleted.'),
       Permissions: doc(
         listOf(theftItem),
         'What lets others into the account, or sends its data to their keys.',

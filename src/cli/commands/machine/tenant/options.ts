@@ -1,13 +1,14 @@
 /** The options of an HSM host, other than its settings. */
 
 import { Option } from 'commander';
+import { addExposeOption } from '../../../hsm-client/expose-option.ts';
 import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { USER_HELP } from '../../key-store/options.ts';
 
 /** Adds the options of `lockholm init` for backups and their restore, except `--restore`. */
 export const addBackupOptions = optionGroup((command) =>
-  command
+  addExposeOption(command)
     .addOption(
       new Option(
         '--recovery-key <file>',

@@ -19,14 +19,15 @@ import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';
 import type { AddOptions } from '../../../enrollment/tenant-host.ts';
 import { ApprovalNeeded } from '../../../hsm-client/approval-needed.ts';
-import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
+import { describeCluster, listClusters } from '../../../hsm-client/cluster-description.ts';
 import { readClusterProfile } from '../../../hsm-client/cluster-profile.ts';
 import { isSameMachine } from '../../../hsm-client/own-host.ts';
+import { openSecretsReader } from '../../../hsm-client/secrets-reader.ts';
 import { createPrivateFolder } from '../../../installation/user-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { quoteForShell } from '../../../terminal/output.ts';
-import { readSecretsFile } from '../../../terminal/secrets-file.ts';
+import { isSecretsFile } from '../../../terminal/secrets-file.ts';
 import { clientFor, machineText, markLostConfirmed } from '../../hsm/mark-lost.ts';
 import { isBackupId, isIssuedBy } from '../../key-store/open-backup.ts';
 import { restoreCluster, unlockWithSecrets } from '../../key-store/restore-cluster.ts';
@@ -40,7 +41,7 @@ import {
   type RestoreRequest,
   readReport,
 } from '../../key-store/restore-plan.ts';
-import { hasSecretsOf, readClusterSecrets } from '../../key-store/secrets.ts';
+import { readClusterSecrets } from '../../key-store/secrets.ts';
 import type { RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
@@ -59,7 +60,7 @@ export async function planMachineRestore(
   { data, hostId }: Pick<HostFolder, 'data' | 'hostId'>,
 ) {
   if (!existsSync(options.restore)) throw new Failure(`The folder ${options.restore} does not exist.`);
-  if (readSecretsFile(options.restore) !== undefined)
+  if (isSecretsFile(options.restore))
     throw new Failure(`Give --restore the folder that has ${options.restore}.`, EXIT_USAGE);
   const api = await ApiClient.open(options);
   const zones = options.zones === undefined ? undefined : splitList(options.zones);
@@ -83,7 +84,12 @@ export async function planMachineRestore(
       const texts: string[] = [];
       for (const plan of plans) {
         await storeBackup(plan, data);
-        texts.push(await restoreCluster(plan, given).catch((error) => awaitingApproval(error, plan, given)));
+        try {
+          const { lines, secretsAdvice } = await restoreCluster(plan, given);
+          texts.push(...lines, ...secretsAdvice);
+        } catch (error) {
+          texts.push(awaitingApproval(error, plan, given));
+        }
       }
       return texts.join('\n');
     },
@@ -177,11 +183,12 @@ async function planClusters(
     const described = await describeCluster(api, id);
     if (!isActivated(described)) continue;
     const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
-    if (!(await hasSecretsOf(options.restore, id))) {
+    const reader = await openSecretsReader({ api, clusterId: id }, options);
+    const secrets = await readClusterSecrets(reader, options.restore, id, options.user);
+    if (secrets === undefined) {
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
       continue;
     }
-    const secrets = await readClusterSecrets(options.restore, id, options.user);
     const request = { api, clusterId: id, secrets, lost: gone, from };
     const refused = await unlockOwnHsms(request, described, own, options.data);
     plans.push(await planRestore(await diagnose({ ...request, refused })));

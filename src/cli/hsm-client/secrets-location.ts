@@ -7,8 +7,8 @@ import { lookup } from 'node:dns/promises';
 import { SECRETS_TAG, type SecretsLocation, type SecretsPlace } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
-import type { ApiClient } from '../../client/api-client.ts';
-import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 /**
  * Returns whether this machine runs the server or the HSMs, given their host names. If neither name is local,
