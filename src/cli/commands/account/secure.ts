@@ -62,7 +62,7 @@ const defineCommand = (account: Command) =>
 type Options = OptionsOf<typeof defineCommand>;
 
 const EFFECTS = [
-  'This deletes every access key and XKS proxy credential that the attacker may have, and ends the account’s sessions.',
+  'This deletes every access key, and every credential of an XKS proxy or HSM machine, that the attacker may have, and ends the account’s sessions.',
   'Profiles on this machine get new keys. Other applications, and AWS if it uses a proxy, stop until you give them new ones.',
   'Until it is finished, only the new keys can change anything in the account.',
 ];
