@@ -64,6 +64,12 @@ test('an upload under material that was rotated away is refused after a rekey, b
   assert.equal(await uploadAround('rotated', rotate, under(old)), undefined);
 });
 
+test('after a move to SSE-S3, an upload under a KMS key is refused, and one under SSE-S3 is stored', async () => {
+  const move = (bucket: string) => () => rekey(bucket, '&key-id=AES256');
+  assert.equal(await uploadAround('back', move('back'), under(old)), 'SlowDown');
+  assert.equal(await uploadAround('stays', move('stays')), undefined);
+});
+
 test('an upload that has the right key already is stored', async () => {
   assert.equal(await uploadAround('right', () => rekey('right', `&key-id=${next}`), under(next)), undefined);
   assert.equal(await uploadAround('plain', () => rekey('plain')), undefined);

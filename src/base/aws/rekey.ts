@@ -7,6 +7,11 @@
 
 import type { AccessLoss, PreviewRekeyRequest, PreviewRekeyResponse } from './shapes/lockholm.ts';
 
+/** Stands for SSE-S3 wherever a re-encryption names a key. No KMS key can have this ID, ARN or alias. */
+export const SSE_S3 = 'AES256';
+
+export const keyText = (key: string): string => (key === SSE_S3 ? 'SSE-S3' : key);
+
 /**
  * The limit on passes over the bucket. Clients can write under the old key material during a pass, so passes
  * repeat until a pass finds nothing to do.
@@ -30,7 +35,7 @@ export type RequestPage = (
 export interface RekeyResult {
   readonly Rekeyed: number;
   readonly Unchanged: number;
-  /** The ARN of the key that became the bucket's default. */
+  /** The ARN of the key that became the bucket's default, or SSE_S3. */
   readonly DefaultKey: string | undefined;
   /** The versions that were not re-encrypted, grouped by reason. */
   readonly Left: readonly Left[];
@@ -85,7 +90,7 @@ export const rekeyLines = ({
   IsSettled,
 }: RekeyResult): readonly string[] => [
   `Versions re-encrypted: ${Rekeyed}. Already under the newest material: ${Unchanged}.`,
-  ...(DefaultKey === undefined ? [] : [`The bucket’s default key is now ${DefaultKey}.`]),
+  ...(DefaultKey === undefined ? [] : [`The bucket’s default key is now ${keyText(DefaultKey)}.`]),
   ...Left.flatMap(leftLines),
   ...(IsSettled
     ? []

@@ -115,7 +115,7 @@ export interface BucketRow extends WrappedBucketKeys {
  */
 export interface Rekeys {
   readonly passes: number;
-  /** The latest passes that moved the objects under a prefix to another KMS key, newest first. */
+  /** The latest passes that moved a prefix to another key, newest first. `keyArn` is `AES256` for SSE-S3. */
   readonly moves: readonly { readonly pass: number; readonly prefix: string; readonly keyArn: string }[];
   /** The number of the newest pass that was dropped from `moves` for lack of space, or 0. */
   readonly forgotten: number;

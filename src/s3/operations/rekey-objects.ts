@@ -1,11 +1,13 @@
 /**
  * RekeyObjects, the Lockholm-specific operation behind `lockholm key rekey`. It re-encrypts a bucket's
- * objects in place, under new key material or another KMS key (docs/internals/design.md#re-encryption).
+ * objects in place, under new key material, another KMS key or SSE-S3
+ * (docs/internals/design.md#re-encryption).
  *
  * A pass over a bucket takes many calls. The first call records the pass, and may change the bucket's default
  * key. Later calls process the uploads in progress, and then the object versions.
  */
 
+import { keyText, SSE_S3 } from '@lockholm/base/aws/rekey';
 import { assertDefined } from '@lockholm/base/ids';
 import { isConflict } from '@lockholm/platform/database/conflict';
 import { accessDenied, invalidArgument } from '../errors.ts';
@@ -39,7 +41,7 @@ interface Input extends Pick<Rekey, 'isExact' | 'keyId' | 'prefix'> {
 interface Page {
   readonly results: readonly Result[];
   readonly next: Position | undefined;
-  /** The ARN of the key that this page made the bucket's default. */
+  /** The ARN of the key that this page made the bucket's default, or SSE_S3. */
   readonly defaultKey?: string;
 }
 
@@ -125,7 +127,7 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
  * (model/objects/superseded-write.ts). If the whole bucket moves to a key, the same commit makes that key the
  * default, so that new objects use it too.
  *
- * @returns The key's ARN, if the default has changed.
+ * @returns The key's ARN or SSE_S3, if the default has changed.
  */
 async function beginPass(rekey: Rekey): Promise<string | undefined> {
   const { bucket, prefix, call } = rekey;
@@ -139,36 +141,54 @@ async function beginPass(rekey: Rekey): Promise<string | undefined> {
 }
 
 /**
- * Returns the ARN of the requested key, if any. If only a prefix is moved, a KMS denial does not fail the
- * call here, but is reported for each version later.
+ * Returns the ARN of the requested key, if any, or SSE_S3. If only a prefix is moved, a KMS denial does not
+ * fail the call here, but is reported for each version later.
  */
 async function findDestination({ bucket, keyId, prefix, may, call, s3 }: Rekey): Promise<string | undefined> {
   if (keyId === undefined) return undefined;
   const arn = bucket.value.encryption.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, `${prefix}*`);
   const context = encryptionContextWithArn(arn, undefined);
-  if (prefix === '') return (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
+  if (prefix === '')
+    return keyId === SSE_S3 ? keyId : (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
   // A recorded move makes concurrent uploads retry, so return a key to record only if the caller is allowed
   // to move objects.
-  return (await may('s3:PutEncryptionConfiguration')) ? s3.findKeyArn(call, keyId, context) : undefined;
+  if (!(await may('s3:PutEncryptionConfiguration'))) return undefined;
+  return keyId === SSE_S3 ? keyId : s3.findKeyArn(call, keyId, context);
 }
 
-/**
- * Returns the bucket's encryption with this key, or undefined if it is the default already. If the request
- * names the key as the bucket does, such as by an alias, the bucket keeps that name.
- */
+/** Returns and authorizes the bucket's encryption with this key. Returns undefined if nothing changes. */
 async function newDefault(
   keyArn: string,
   { bucket, keyId, may }: Rekey,
 ): Promise<BucketEncryption | undefined> {
   const old = bucket.value.encryption;
-  if (old.algorithm !== 'AES256' && [keyArn, keyId].includes(old.key ?? 'alias/aws/s3')) return undefined;
-  const algorithm = old.algorithm === 'AES256' ? 'aws:kms' : old.algorithm;
-  const encryption: BucketEncryption = { ...old, algorithm, key: keyArn };
+  const encryption = keyArn === SSE_S3 ? withSseS3(old) : withKmsKey(old, keyArn, keyId);
+  if (encryption === undefined) return undefined;
   if (!(await may('s3:PutEncryptionConfiguration')))
     throw accessDenied('Moving a bucket to another key needs the permission s3:PutEncryptionConfiguration.');
   if (!(await may('s3:PutObject', { key: '*', encryption: encryptionConditions(encryption) })))
-    throw accessDenied(`You may not upload to this bucket under ${keyArn}. Check the bucket policy.`);
+    throw accessDenied(`You may not upload to this bucket under ${keyText(keyArn)}. Check the bucket policy.`);
   return encryption;
+}
+
+/**
+ * Returns undefined if the key is the default already. If the request names the key as the bucket does, such
+ * as by an alias, the bucket keeps that name.
+ */
+function withKmsKey(
+  old: BucketEncryption,
+  keyArn: string,
+  requested: string | undefined,
+): BucketEncryption | undefined {
+  if (old.algorithm === 'AES256') return { ...old, algorithm: 'aws:kms', key: keyArn };
+  return [keyArn, requested].includes(old.key ?? 'alias/aws/s3') ? undefined : { ...old, key: keyArn };
+}
+
+/** Returns undefined if SSE-S3 is the default already. */
+function withSseS3(old: BucketEncryption): BucketEncryption | undefined {
+  if (old.algorithm === 'AES256') return undefined;
+  const { key: _, ...kept } = old;
+  return { ...kept, algorithm: 'AES256' };
 }
 
 function answer({ results, next, defaultKey }: Page): S3Answer {

@@ -8,6 +8,7 @@
  * checks its key again.
  */
 
+import { SSE_S3 } from '@lockholm/base/aws/rekey';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import type { S3, S3Call } from '../../dependencies.ts';
 import type { Wrap } from '../../envelope/key-wrapping.ts';
@@ -18,7 +19,7 @@ import type { Rekeys, StoredBucket } from '../rows.ts';
 
 /**
  * The maximum number of recorded *moves*, which are passes that put the objects under a prefix under another
- * KMS key. It is small because every write reads the bucket's row.
+ * key. It is small because every write reads the bucket's row.
  */
 export const MAX_MOVES = 16;
 /** Prefixes are truncated to this length, which no object key exceeds. */
@@ -27,7 +28,8 @@ const NO_REKEYS: Rekeys = { passes: 0, moves: [], forgotten: 0 };
 
 /**
  * Returns the bucket's record of passes, with one more pass. `keyArn` is the KMS key that the pass moves
- * `prefix` to, if any. `forgotten` is the number of the latest pass whose move was dropped for lack of space.
+ * `prefix` to, if any, or SSE_S3. `forgotten` is the number of the latest pass whose move was dropped for
+ * lack of space.
  */
 export function withPass(rekeys: Rekeys | undefined, prefix: string, keyArn: string | undefined): Rekeys {
   const { passes, moves, forgotten } = rekeys ?? NO_REKEYS;
@@ -63,7 +65,8 @@ function isUnderWantedKey({ key, wrap, before }: Write, { value }: StoredBucket)
   const { moves, forgotten } = value.rekeys ?? NO_REKEYS;
   const move = moves.find(({ pass, prefix }) => pass > began && key.startsWith(prefix));
   // A move that is no longer recorded may have covered this object.
-  return move === undefined ? forgotten <= began : wrap.by === 'kms' && wrap.keyArn === move.keyArn;
+  if (move === undefined) return forgotten <= began;
+  return move.keyArn === (wrap.by === 'kms' ? wrap.keyArn : SSE_S3);
 }
 
 async function hasNewestMaterial(

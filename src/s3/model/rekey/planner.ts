@@ -12,6 +12,7 @@
  * the object.
  */
 
+import { SSE_S3 } from '@lockholm/base/aws/rekey';
 import type { CurrentMaterial } from '@lockholm/platform/service/data-keys';
 import type { BulkClaim } from '@lockholm/platform/service/platform';
 import type { S3, S3Call, S3Target } from '../../dependencies.ts';
@@ -55,7 +56,7 @@ export interface Rekey {
   readonly prefix: string;
   /** Whether `prefix` is the whole name of one object. */
   readonly isExact: boolean;
-  /** The KMS key that all versions move to. If it is absent, each version keeps its key. */
+  /** The KMS key that all versions move to, or SSE_S3. If it is absent, each version keeps its key. */
   readonly keyId: string | undefined;
   /**
    * The backup space that is reserved for this call. Undefined if the caller has chosen not to wait for the
@@ -109,7 +110,7 @@ export class Planner {
    */
   async #destinationOf({ key, wrap, head }: Candidate): Promise<Destination> {
     const { bucket, keyId = wrap.by === 'kms' ? wrap.keyArn : undefined, call, s3 } = this.#rekey;
-    if (keyId === undefined) return { encryption: { algorithm: 'AES256' }, material: undefined };
+    if (keyId === undefined || keyId === SSE_S3) return { encryption: { algorithm: 'AES256' }, material: undefined };
     const bucketKey = wrap.by === 'kms' ? wrap.of === 'bucket' : bucket.value.encryption.bucketKey === true;
     const arn = bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key);
     const material =

@@ -327,6 +327,20 @@ export const s3KeyRows: readonly Row[] = [
       isDenied: leavesSomething,
     };
   }),
+  row('s3:RekeyObjects', 'that moves an object to SSE-S3', async (site) => {
+    const { key, bucket, bucketArn, arn } = await newEncrypted(site);
+    return {
+      needs: [
+        ...toList(bucketArn),
+        ...['RekeyObjects', 'GetObject', 'DeleteObject'].map((name) => allow(`s3:${name}`, arn)),
+        allow('s3:PutObject', arn, { 's3:x-amz-server-side-encryption': 'AES256' }),
+        allow('s3:PutEncryptionConfiguration', bucketArn),
+        useOf(key, 'Decrypt', arn),
+      ],
+      send: (client) => rekey(client, bucket, { 'key-id': 'AES256', prefix: 'a' }),
+      isDenied: leavesSomething,
+    };
+  }),
   row('s3:RekeyObjects', 'that moves an upload to another key', async (site) => {
     const [key, next, name] = [await site.newKey(), await site.newKey(), await newName(site)];
     await newUpload(site, name, under(key));
