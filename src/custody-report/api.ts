@@ -40,9 +40,9 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
   // With `isStopped`, the question is answered as if the server were stopped.
   const asked = (isStopped: boolean, given = reporter) => (isStopped ? given.whenStopped() : given);
   return {
-    async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
+    async AskCustody({ Who, Subject, Question, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
       const given = SetUp && new Reporter(await withSetUp(sources, SetUp));
-      const found = await asked(Stopped, given).simulating(WhatIf).ask(Who, Subject).catch(refuseUnknown);
+      const found = await asked(Stopped, given).simulating(WhatIf).ask(Who, Subject, Question).catch(refuseUnknown);
       return {
         Subject: found.subject,
         Actor: found.actor,

@@ -181,8 +181,9 @@ export function answerParagraphs(
   next: string,
   after: string | undefined,
   leadIn = 'Next:',
+  answerName = 'The answer',
 ): readonly string[] {
-  const step = `${leadIn} ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
+  const step = `${leadIn} ${next.charAt(0).toLowerCase()}${next.slice(1)} ${answerName} then becomes "${after}".`;
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 

@@ -196,7 +196,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     getHsmImage,
     adoptCiphertext,
     listCopyMarks,
-    question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
+    question('AskCustody', ['Who', 'Subject', 'Question', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
     question('ListAccess', ['Action', 'Subject']),

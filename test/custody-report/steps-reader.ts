@@ -4,12 +4,14 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
+import { shiftedClock } from '../support/shifted-clock.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { createTwoMachines, type Machine } from './two-machines.ts';
 
 const SUBJECT = 's3://papers';
 const SERVING = / serves http/;
 const CODE = /key-host@[^\s']+/;
+const SEPARATE_DISKS = import.meta.resolve('../support/separate-disks.ts');
 export const PUBLIC = '--listen 10.0.0.1:4566 --tls auto';
 
 /** A person with data on a server, and a second machine of their own. */
@@ -21,7 +23,6 @@ class Reader {
   #profile = '';
   #stopServer = async () => {};
   #flags = '';
-  #lastTagCommand = '';
   #drill = '';
   /** The commands that `init` has printed for a seal that needs people. */
   #quorumSteps: readonly string[] = [];
@@ -96,6 +97,32 @@ class Reader {
     return levels.join(', ');
   }
 
+  /** Runs a command where the reader asks, and returns its output whatever the exit code. */
+  async type(command: string): Promise<string> {
+    const { stdout, stderr } = await this.#desk.attempt(`${command} ${this.#profile}`);
+    return stdout || assert.fail(stderr);
+  }
+
+  /** Asks whether the provider can obtain the key material, and returns the answer with its steps. */
+  async askAboutMaterial(subject = SUBJECT) {
+    const shown = await this.type(`lockholm custody ask provider ${subject} --question material --steps`);
+    const [, answer] = /^\S+: provider, material: ([^:]+):/.exec(shown) ?? assert.fail(shown);
+    const steps = [...shown.matchAll(/^ {2}\d+\. (.*)$/gm)].map(([, step = '']) => step);
+    return { answer, steps, shown };
+  }
+
+  /** Carries out one printed step, and returns the output of its command. */
+  carryOut(step: string): Promise<unknown> {
+    return this.#carryOut(this.#fillIn(step));
+  }
+
+  /** Restarts the server with its clock set to this time, in milliseconds since the epoch. */
+  async restartAt(time: number): Promise<void> {
+    const clock = shiftedClock(join(this.#server.home, 'clock.cjs'), time - Date.now());
+    Object.assign(this.#server.env, clock, { LOCKHOLM_ON_DEMAND_BACKUPS: '/' });
+    await this.restart(this.#flags);
+  }
+
   /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
   async moveToOwnHsms(): Promise<void> {
     const { Options }: CompareEncryptionResponse = JSON.parse(
@@ -134,7 +161,7 @@ class Reader {
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
     [
-      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk|The next command)/,
+      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
       () => {},
     ],
     [
@@ -146,21 +173,15 @@ class Reader {
     [/^Make sure that it runs, and stop the server/, () => this.#stopServer()],
     [/^On the stopped server: (.*)/, (command) => this.#server.run(command)],
     [/^Start the server\.$/, () => this.restart(this.#flags)],
-    [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
-    [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
     [
-      /[aA]dd (\S+) to the .*setting hsm-allow-list/,
+      /hsm-allow-list\+=(\S+) --reload$/,
       (address) => this.#server.run(`lockholm admin set hsm-allow-list=${address}; lockholm admin reload`),
     ],
+    [/^(?:Ask the operator to run|On the server): (.*)/, (command) => this.#server.run(command)],
+    [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
     [/^Move the file hsms.join .*: (.*)/, (join) => this.#own.run(`mv ../first/hsms.join .; ${join}`)],
     [/^On that machine: (lockholm init .*)/, (init) => this.#startHsmHost(init)],
-    [
-      /^On that machine: (.*)/,
-      async (command) => {
-        this.#lastTagCommand = /aws cloudhsmv2 tag-resource .*/.exec(await this.#own.run(command))?.[0] ?? '';
-      },
-    ],
-    [/^Disconnect that disk, keep a second copy/, () => this.#own.run(this.#lastTagCommand)],
+    [/^On .*, with the disk for the secrets connected: (.*)/, (create) => this.#createStore(create)],
     [/^Have three people each run age-keygen/, () => this.#createAgeKeys()],
     [
       /^Copy the new seal to that disk/,
@@ -194,6 +215,13 @@ class Reader {
   async #startHsmHost(init: string): Promise<void> {
     await this.#own.run(`${init} --folder hsms`);
     await this.#own.start('serve --config hsms/lockholm.yaml', / keeps HSMs at /);
+  }
+
+  /** Without a terminal, the command cannot wait for the disk, and prints how to record its removal. */
+  async #createStore(create: string): Promise<void> {
+    const printed = await this.#own.run(`export LOCKHOLM_CONFIG=hsms/lockholm.yaml TEST_DISKS=${this.#values.REMOVABLE_DISK}
+      NODE_OPTIONS=--import=${SEPARATE_DISKS} ${create}`);
+    await this.#own.run(/aws cloudhsmv2 tag-resource .*/.exec(printed)?.[0] ?? assert.fail(printed));
   }
 
   async #createAgeKeys(): Promise<void> {
@@ -239,6 +267,7 @@ export async function startReader(
   closing: AsyncDisposableStack,
   flags: string,
   setUp: string,
+  beforeStart = '',
 ): Promise<Reader> {
   const folder = await temporaryFolder();
   closing.defer(() => folder.remove());
@@ -249,6 +278,7 @@ export async function startReader(
   await mkdir(disk);
   await writeFile(join(server.home, 'lockholm.yaml'), '{}');
   const reader = new Reader(server, own, disk);
+  await server.run(beforeStart);
   await reader.restart(flags);
   await server.run(`lockholm custody declare ${setUp}`);
   return reader;

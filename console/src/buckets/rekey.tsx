@@ -34,11 +34,11 @@ interface RekeyProps {
  * rekey` with an unquoted name.
  */
 export function RekeyStep({ command }: { readonly command: string }) {
-  const [, name, key] = /^lockholm key rekey ([\w.:/-]+)( --key NEW_KEY)?$/.exec(command) ?? [];
+  const [, name, key] = /^lockholm key rekey ([\w.:/-]+)(?: --key ([\w/-]+))?$/.exec(command) ?? [];
   if (name === undefined) return null;
   return (
     <div>
-      <RekeyButton name={name} needsKey={key !== undefined} />
+      <RekeyButton name={name} needsKey={key !== undefined} initialKey={key === 'NEW_KEY' ? undefined : key} />
     </div>
   );
 }

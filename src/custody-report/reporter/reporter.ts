@@ -221,11 +221,14 @@ export class Reporter {
     return explanationOf(await evaluatePaths(this.#parts, collector, { actor, subject }, question), actor);
   }
 
-  /** Answers whether an actor can read a subject. Rejects like `about`, and also for an unknown actor. */
-  async ask(actor: string, subject: string): Promise<FullAnswer> {
+  /**
+   * Answers whether an actor can read a subject. With `question`, the next step concerns only that kind of
+   * access. Rejects like `about`, and also for an unknown actor.
+   */
+  async ask(actor: string, subject: string, question?: Question): Promise<FullAnswer> {
     const parts = this.#parts;
     const collector = await Collector.open(parts);
-    const { answer, findProofs } = await evaluateAnswer(parts, collector, { actor, subject });
+    const { answer, findProofs } = await evaluateAnswer(parts, collector, { actor, subject }, question);
     const { found, outcome, nextStep } = answer;
     const log = await describeLog(parts.tree);
     const now = parts.now();

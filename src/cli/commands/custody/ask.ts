@@ -47,7 +47,7 @@ const defineCommand = (custody: Command) =>
       .addOption(
         new Option(
           '--question <question>',
-          'like --why, but for this question instead of the one with the easiest path',
+          'answer this question first, and give the next step and the access paths for it; the exit code still covers all three',
         )
           .choices(namesOf(QUESTIONS))
           .implies({ why: true })
@@ -69,8 +69,8 @@ type AskOptions = OptionsOf<typeof defineCommand>;
 
 export function registerAsk(custody: Command): void {
   defineCommand(custody).action(async (Who, Subject, options) => {
-    const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     const Question = options.question && QUESTIONS[options.question];
+    const found = await callCustody(options, 'AskCustody', { Who, Subject, Question, WhatIf: options.whatIf });
     // The server can list all access paths only for the current state. With `--what-if`, only the one path in
     // the answer is shown.
     const Explanation =
@@ -102,15 +102,15 @@ function linesOf(
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
   const listed = (items: readonly string[]) => items.flatMap((each) => wrap(`- ${each}`));
   const blocks = [
+    ofQuestion
+      ? [...wrap(ofQuestion), ...listed(itsCaveats.filter((each) => ![...caveats, ...next].includes(each)))]
+      : [],
     ...answer.map(wrap),
     listed(caveats),
     ...next.map(wrap),
     ...defineTerms([...answer, ...caveats, ...next, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
     impact.length > 0 ? ['Before you start:', ...listed(impact)] : [],
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
-    ofQuestion
-      ? [...wrap(ofQuestion), ...listed(itsCaveats.filter((each) => ![...caveats, ...next].includes(each)))]
-      : [],
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
     options.why ? listed(Notes.filter((note) => !itsCaveats.includes(note))) : [],
   ];
@@ -125,7 +125,7 @@ function linesOf(
  */
 function paragraphsOf(
   found: AskCustodyResponse,
-  { steps, whatIf }: AskOptions,
+  { steps, whatIf, question }: AskOptions,
 ): Readonly<Record<'answer' | 'caveats' | 'next', readonly string[]>> {
   const { Answer, Because, Noticed, Supposed, Caveats, Limit, After } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
@@ -134,9 +134,11 @@ function paragraphsOf(
   const next =
     whatIf && !steps
       ? []
-      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...limitAfter];
+      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.', question), ...limitAfter];
+  // An answer to one question stands above this one, so say how the two differ.
+  const leadIn = question ? 'Can they read the data by any means? ' : '';
   return {
-    answer: [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed],
+    answer: [`${leadIn}${Answer}. ${Because} ${Noticed}`.trim(), ...supposed],
     caveats: Caveats,
     next: [...(Limit ? [Limit] : []), ...next],
   };
@@ -144,12 +146,12 @@ function paragraphsOf(
 
 /**
  * Returns the paragraphs that state the answer's assumptions about the deployment, and the recommended next
- * step. `hint` is appended if that step has commands.
+ * step. `hint` is appended if that step has commands. `question` is the value of `--question`.
  */
-export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
+export function nextParagraphs(found: AskCustodyResponse, hint: string, question?: string): readonly string[] {
   const { Answer, Because, Noticed, Assumed, Next, After, Steps } = found;
   const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
-  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn);
+  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn, question && `The answer for ${question}`);
   // A next step that is a single command already ends with that command.
   const hasMore = Steps.some((each) => !Next.endsWith(parseStep(each).command || each));
   const step = After || hasMore ? `${next} ${hint}`.trim() : next;

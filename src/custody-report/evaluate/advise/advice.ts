@@ -10,6 +10,8 @@
  * encryption option that achieves this, which is also what the comparison of options recommends. A smaller
  * move is not recommended, because the data would have to move again. Nor is any move if the actor
  * already cannot read the data alone, because a move deletes the original.
+ *
+ * If the user asks about one kind of access, such as obtaining the key material, only that answer counts.
  */
 
 import type { OptionId } from '@lockholm/base/aws/shapes/lockholm';
@@ -24,6 +26,7 @@ import type { Rating } from '../model/report.ts';
 import { ratingOf } from '../rate/rating.ts';
 import { ownServerSteps } from '../simulate/encryption-option-text.ts';
 import { cutPaths } from './cuts.ts';
+import type { Shortcut } from './existing-hsms.ts';
 import {
   type MoveOption,
   moveTo,
@@ -69,6 +72,7 @@ interface Plan {
 interface Attempt {
   readonly above: Level;
   readonly option: MoveOption | undefined;
+  readonly shortcut?: Shortcut;
 }
 
 const MOVE_PROVIDERS_DATA =
@@ -89,11 +93,11 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
   // A seizure yields the seal and the stored credentials at once, so one step should remove both.
   const againstSeizure = isBySeizure(request) ? [{ ...withoutMove, above: 'not-known' } as const] : [];
   const attempts =
-    isYours || isSafe(level) ? [withoutMove] : [...againstSeizure, withoutMove, ...attemptsToMove(request)];
+    isYours || isSafe(level) ? [withoutMove] : [...againstSeizure, withoutMove, ...(await attemptsToMove(request))];
   const simulator = new Simulator(request);
-  for (const { above, option } of attempts) {
+  for (const { above, option, shortcut } of attempts) {
     const isAlreadyThere = option === 'own-server' && request.found.supposed?.isOnOwnServer;
-    const move = option && !isAlreadyThere ? [moveTo(option, request)] : [];
+    const move = option && !isAlreadyThere ? [moveTo(option, request, shortcut)] : [];
     const afterMove =
       option === 'own-server' && actors.some(({ kind }) => kind === 'authority') ? [protectNewServer] : [];
     const plan = await findSmallestPlan(simulator, above, [...inPlace, ...move, ...afterMove], move);
@@ -102,8 +106,8 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
   return undefined;
 }
 
-const isBySeizure = ({ level, levelRater, actors }: AdviceRequest): boolean =>
-  isYes(level) && levelRater.placeWorst(actors).standing.seized !== undefined;
+const isBySeizure = ({ level, levelRater, actors, question }: AdviceRequest): boolean =>
+  isYes(level) && levelRater.placeWorst(actors, question).standing.seized !== undefined;
 
 /**
  * Returns the remediations that only limit who can extract the key: a quorum of HSM administrators, and a key
@@ -122,12 +126,16 @@ async function againstOthers(request: AdviceRequest): Promise<readonly Remediati
 }
 
 /** Returns the attempts that move the data to a new key, in the order in which they are tried. */
-function attemptsToMove(request: AdviceRequest): readonly Attempt[] {
-  const elsewhere = ['own-hsms', 'own-server'] as const;
+async function attemptsToMove(request: AdviceRequest): Promise<readonly Attempt[]> {
   // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isKeyHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
-  const options: readonly MoveOption[] = isKeyHere ? ['customer-managed-key', ...elsewhere] : elsewhere;
-  return levelsToExceed(request).flatMap((above) => options.map((option) => ({ above, option })));
+  const moves: readonly Omit<Attempt, 'above'>[] = [
+    ...(isKeyHere ? [{ option: 'customer-managed-key' } as const] : []),
+    ...(await request.findShortcuts()).map((shortcut) => ({ option: 'own-hsms', shortcut }) as const),
+    { option: 'own-hsms' },
+    { option: 'own-server' },
+  ];
+  return levelsToExceed(request).flatMap((above) => moves.map((move) => ({ above, ...move })));
 }
 
 function adviceOf(

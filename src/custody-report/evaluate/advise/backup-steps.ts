@@ -18,8 +18,12 @@ export interface BackupSteps {
   /** The loss that the steps cause, if they delete a backup or a seal. */
   readonly impact: readonly string[];
   readonly steps: readonly string[];
-  /** The day, as YYYY-MM-DD in UTC, by whose start the data has expired. Set if waiting is the only step. */
+  /** The day, as YYYY-MM-DD in UTC, by whose start the data has expired, and the step that waits for it. */
+  readonly waiting: { readonly date: string; readonly step: string } | undefined;
+  /** That day, if waiting is the only step. */
   readonly onlyWaitUntil: string | undefined;
+  /** Whether reports count a backup even after the steps, because it is in a provider's bucket. */
+  readonly isCountedForGood: boolean;
 }
 
 /** A safety margin, because the daily snapshot and the pruning may each start late. */
@@ -67,6 +71,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
     ...backups.filter(({ kind }) => kind !== 'repository'),
     ...holding.filter((each) => !hasRetention(each)),
   ];
+  const waiting = date === undefined ? undefined : { date, step: waitingStep(date, lastStored !== undefined) };
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA) ? [ERASE_REPLACED] : []),
@@ -74,7 +79,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
     ...(lasting.length > 0 && !repositories.some(hasRetention) ? ['lockholm backup create NEW_FOLDER'] : []),
     ...lasting.flatMap(deletionSteps),
     ...stalled.map(stalledStep),
-    ...(date === undefined ? [] : [waitingStep(date, lastStored !== undefined)]),
+    ...(waiting ? [waiting.step] : []),
     ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
   ];
   const isRemoving =
@@ -82,7 +87,9 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   return {
     impact: isRemoving ? [LOSES_BACKUPS] : [],
     steps,
+    waiting,
     onlyWaitUntil: steps.length === 1 ? date : undefined,
+    isCountedForGood: holding.some(({ where }) => where === 'bucket'),
   };
 }
 

@@ -103,6 +103,7 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
   );
   const { standing } = levelRater.placeWorst(
     actors.map((actor) => sameActorIn(levelRater.evaluation, actor)),
+    request.question,
   );
   return compareLevels(standing.level, level) > 0;
 }

@@ -36,8 +36,10 @@ import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
 import { soleHolderAdvice } from '../model/declare-commands.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
 import { type Option, optionNamed, options } from '../simulate/encryption-options.ts';
-import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
-import { backupSteps } from './backup-steps.ts';
+import { heldByTenant, NEW_KEY, tenantsIn } from '../simulate/what-if.ts';
+import { type BackupSteps, backupSteps } from './backup-steps.ts';
+import { ERASURE_PAUSES_WRITES, eraseRows, moveSources } from './earlier-copies.ts';
+import type { Shortcut } from './existing-hsms.ts';
 import { keyHostRemediation } from './key-host-remediation.ts';
 import { deactivate, deactivateRecoveryKeys, revokeSessions } from './off-server-secrets.ts';
 import { quorumAdvice } from './quorum-advice.ts';
@@ -251,7 +253,7 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
  * Returns the remediation that removes leftover copies: objects under their earlier keys, the deleted sources
  * of a volume or snapshot, and deleted key material.
  */
-function removeCopies({ found, collected }: Situation): readonly Remediation[] {
+function removeCopies({ found, collected, audience }: Situation): readonly Remediation[] {
   const { earlier = [] } = found;
   const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
   const deletions = deleted.map((id) => {
@@ -276,9 +278,11 @@ function removeCopies({ found, collected }: Situation): readonly Remediation[] {
       what: date ? `wait until ${date}, when the last old backup has expired` : 'remove the earlier copies',
       impact: [
         ...(isOnServer && earlier.some(({ servedBy }) => servedBy) ? [LOSES_KEY] : []),
+        ...(isOnServer ? [ERASURE_PAUSES_WRITES] : []),
         ...inBackups.impact,
       ],
-      steps: [...(isOnServer ? eraseEarlierRows(found) : []), ...inBackups.steps],
+      steps: [...(isOnServer ? [...moveSources(found), eraseRows(audience)] : []), ...inBackups.steps],
+      guide: guideIfCounted(inBackups),
       changeSubject: (subject) => ({
         ...subject,
         earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
@@ -293,30 +297,12 @@ function removeCopies({ found, collected }: Situation): readonly Remediation[] {
 
 const LOSES_KEY = 'Everyone who may use only the old key loses access to the data.';
 
-const ERASE_ROWS = [
-  'The next command erases what the database still has of objects that were deleted or replaced, in all accounts. It changes no existing object, but all writes wait while it runs.',
-  'lockholm admin storage erase',
-];
+const DELETE_VERSIONS =
+  'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.';
 
-const ERASE_OBJECTS = [
-  'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
-  ...ERASE_ROWS,
-];
-
-/**
- * Returns the steps that erase the database rows of objects under earlier keys. Re-encryption leaves no
- * version under the old key, but the source of a copied object may still be under that key.
- */
-const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): readonly string[] => [
-  ...new Set(
-    earlier.flatMap(({ servedBy }) =>
-      servedBy
-        ? `Move all of s3://${servedBy.id} off the earlier key with lockholm key rekey, or delete what is under it.`
-        : [],
-    ),
-  ),
-  ...ERASE_ROWS,
-];
+/** Returns a guide in place of a promise, if no step makes the report stop counting a backup. */
+const guideIfCounted = ({ isCountedForGood }: BackupSteps): string | undefined =>
+  isCountedForGood ? 'docs/operations/backup-and-restore.md#erase-deleted-data-from-backups' : undefined;
 
 function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
   const held = factsOfKind(facts, 'sole').map(({ material }) => material);
@@ -335,13 +321,14 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
 }
 
 /**
- * Returns a function that replaces the subject's keys with one new key. The bucket, the parties and their
- * history are unchanged. A volume is evaluated as attached, because it must be attached to be used.
+ * Returns a function that replaces the subject's keys with the `given` key, or else with a new one. The
+ * bucket, the parties and their history are unchanged. A volume is evaluated as attached, because it must be
+ * attached to be used.
  */
 const underNewKey =
-  (at: string, option: Option) =>
+  (at: string, option: Option, given: KeyHistory | undefined) =>
   (found: FoundSubject): FoundSubject => {
-    const key: KeyHistory = {
+    const key: KeyHistory = given ?? {
       nameInFacts: NEW_KEY,
       account: found.account,
       isSupposed: true,
@@ -352,25 +339,28 @@ const underNewKey =
     const disk = found.disk && { ...found.disk, supposed: 'replaced' as const, willBeAttached };
     const { isOnOwnServer, hasKeyHost = false } = found.supposed ?? {};
     const supposed = isOnOwnServer ? { isOnOwnServer } : (option.supposed ?? { hasKeyHost });
-    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
+    const materials = key.materials.map(({ id }) => id);
+    return { ...found, disk, subject, keys: [key], materials, earlier: [], supposed };
   };
 
 const DELETE_DISKS = 'Delete the earlier volumes and snapshots.';
 
-const moveData = ({ found: { kind, name, disk, earlier = [] }, collected }: Situation): readonly string[] =>
-  disk
-    ? [
-        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy.',
-        DELETE_DISKS,
-        ...backupSteps(collected).steps,
-      ]
-    : [
-        kind === 'bucket' || kind === 'object'
-          ? sh`lockholm key rekey ${name} --key NEW_KEY`
-          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
-        ...eraseEarlierRows({ earlier }),
-        ...backupSteps(collected).steps,
-      ];
+function moveData({ found, collected, audience }: Situation, key = 'NEW_KEY'): readonly string[] {
+  if (found.disk)
+    return [
+      'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy.',
+      DELETE_DISKS,
+      ...backupSteps(collected).steps,
+    ];
+  return [
+    found.kind === 'bucket' || found.kind === 'object'
+      ? sh`lockholm key rekey ${found.name} --key ${key}`
+      : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
+    ...moveSources(found),
+    eraseRows(audience),
+    ...backupSteps(collected).steps,
+  ];
+}
 
 const COPY_TO_OWN_SERVER = [
   'Copy the data to the new server. Use a newly generated key there, and do not import the same key material again. The new server has its own seal, so check its answer for a stolen server too.',
@@ -383,11 +373,11 @@ const DELETE_ORIGINAL =
 const ENCRYPT_IN_GUEST =
   'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on your own premises. Reports cannot see that, and keep this answer.';
 
-const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly string[] => [
+const moveToOwnServer = ({ found: { disk }, collected, audience }: Situation): readonly string[] => [
   ...COPY_TO_OWN_SERVER,
   ...(disk?.kind === 'volume' ? [ENCRYPT_IN_GUEST] : []),
   DELETE_ORIGINAL,
-  ...(disk ? [DELETE_DISKS] : ERASE_OBJECTS),
+  ...(disk ? [DELETE_DISKS] : [DELETE_VERSIONS, eraseRows(audience)]),
   ...backupSteps(collected).steps,
 ];
 
@@ -405,13 +395,12 @@ const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly s
       `Create no new key in the device ${name}. A backup of the device ${name} keeps the old key, and opens every copy of the data that is still under it.`,
   );
 
+const movesToKey = (key: string) => [`encrypt the data again under ${key}`, `use ${key}`] as const;
+
 /** The descriptions of each encryption option: one for moving existing data, and one for new data. */
 const movesFor = (audience: Audience) => ({
   'customer-managed-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
-  'own-hsms': [
-    `encrypt the data again under a key in HSMs on ${hsmPlace(audience)}`,
-    `use a key in HSMs on ${hsmPlace(audience)}`,
-  ] as const,
+  'own-hsms': movesToKey(`a key in HSMs on ${hsmPlace(audience)}`),
   'own-server': isOnYourMachine(audience.setUp)
     ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
     : ([
@@ -433,23 +422,29 @@ const impactOfMove = (id: MoveOption, { found, collected }: Situation): readonly
     ? ['The better answer is that of the new key, so ask about that key afterwards.']
     : []),
   ...(found.disk ? ['The earlier volumes and snapshots are deleted, also for those who share them.'] : []),
+  ...(found.disk ? [] : [ERASURE_PAUSES_WRITES]),
   ...backupSteps(collected).impact,
 ];
 
-/** Returns the remediation that re-encrypts the data with another encryption option. */
-export function moveTo(id: MoveOption, situation: Situation): Remediation {
-  const isNew = optionNamed(situation.found.name) !== undefined;
-  const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
-  const what = movesFor(situation.audience)[id][isNew ? 1 : 0];
-  const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
+/**
+ * Returns the remediation that re-encrypts the data with another encryption option. A `shortcut` replaces the
+ * steps that set the option up.
+ */
+export function moveTo(id: MoveOption, situation: Situation, shortcut?: Shortcut): Remediation {
+  const { found, audience, collected } = situation;
+  const isNew = optionNamed(found.name) !== undefined;
+  const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation, shortcut?.keyName);
+  const texts = shortcut ? movesToKey(shortcut.place) : movesFor(audience)[id];
+  const hasGuest = id === 'own-server' && found.disk?.kind === 'volume';
+  const ofBackups = isNew || id === 'own-server' ? undefined : guideIfCounted(backupSteps(collected));
   return {
-    what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
+    what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : texts[isNew ? 1 : 0],
     impact: isNew ? [] : impactOfMove(id, situation),
     steps: [
-      ...describeOption(id, situation.audience).steps,
+      ...(shortcut ?? describeOption(id, audience)).steps,
       ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
     ],
-    guide: situation.found.disk && 'docs/storage/ebs-volumes.md#take-a-snapshot-and-change-the-kms-key',
-    changeSubject: underNewKey(situation.collected.facts.at, options[id]),
+    guide: found.disk ? 'docs/storage/ebs-volumes.md#take-a-snapshot-and-change-the-kms-key' : ofBackups,
+    changeSubject: underNewKey(collected.facts.at, options[id], shortcut?.key),
   };
 }

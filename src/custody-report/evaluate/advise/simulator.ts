@@ -5,23 +5,29 @@
 
 import type { Level } from '@lockholm/base/aws/shapes/lockholm/custody';
 import type { Fact } from '@lockholm/custody-rules/facts';
+import type { Question } from '@lockholm/custody-rules/questions';
 import type { Attachment, RemovedPermits } from '../../collect/access.ts';
 import type { FoundSubject } from '../../collect/subjects.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
 import { LevelRater, type Standing, withFacts } from '../rate/level-rater.ts';
 import { sameActorIn } from '../rate/main-parties.ts';
+import type { Shortcut } from './existing-hsms.ts';
 import type { Remediation, Situation } from './remediations.ts';
 
 export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'levelRater'> {
   /** The facts about the data, which are the input of the custody rules. */
   readonly collected: CollectedEvidence;
+  /** Set if the advice is to concern only one kind of access. `level` is then the answer to that question. */
+  readonly question?: Question | undefined;
   /** The current answer level of the actor that has the most access. */
   readonly level: Level;
   /** The identity policies of the user or role that the question names, if it names one. */
   readonly attachments: readonly Attachment[];
   /** Collects the facts again, as if the permissions in `cuts` were removed. */
   collect(found: FoundSubject, cuts: RemovedPermits): Promise<CollectedEvidence>;
+  /** Finds the owner's HSM machines, key stores and keys that the data could move to. */
+  findShortcuts(): Promise<readonly Shortcut[]>;
   /** Yields to other requests between two evaluations. */
   pause(): Promise<unknown>;
 }
@@ -41,7 +47,7 @@ export class Simulator {
   async standingAfter(remediations: readonly Remediation[]): Promise<Standing> {
     const rater = await this.raterAfter(remediations);
     const actors = this.#request.actors.map((actor) => sameActorIn(rater.evaluation, actor));
-    return rater.placeWorst(actors).standing;
+    return rater.placeWorst(actors, this.#request.question).standing;
   }
 
   /** Returns a rater that computes any actor's answer after the remediations. */

@@ -24,6 +24,7 @@ import { type AccessPath, listAttachments } from '../../collect/access.ts';
 import type { Collector } from '../../collect/index.ts';
 import type { AccessPeriod } from '../../collect/state.ts';
 import { type FoundSubject, findWithHistory } from '../../collect/subjects.ts';
+import { findShortcuts } from '../advise/existing-hsms.ts';
 import { type Assumed, type NextStep, recommend } from '../advise/next-step.ts';
 import type { QuestionRequest } from '../advise/open-questions.ts';
 import { type CollectedEvidence, collectEvidence } from '../evidence/evidence.ts';
@@ -97,18 +98,21 @@ interface RatedQuestion {
 }
 
 /**
- * Returns the answer with its next step. `findProofs` computes the input of the answer's diagrams, and is
- * separate because most callers do not need it.
+ * Returns the answer with its next step. With `question`, the next step concerns only that kind of access.
+ * `findProofs` computes the input of the answer's diagrams, and is separate because most callers do not need
+ * it.
  */
 export async function evaluateAnswer(
   sources: ReporterParts,
   collector: Collector,
   names: QuestionNames,
+  question?: Question,
 ): Promise<{ readonly answer: EvaluatedAnswer; findProofs(): Promise<readonly AnnotatedProof[]> }> {
   const rated = await rateQuestion(sources, collector, names);
   const { context, evidence, candidates, actor, standing } = rated;
-  const request = await createAdviceRequest(sources, collector, rated);
-  const { nextStep, advice, assumed } = await recommend(request, actor, standing);
+  const concern = question ? { ...rated, ...candidates.levelRater.placeWorst(candidates.actors, question) } : rated;
+  const request = { ...(await createAdviceRequest(sources, collector, concern)), question };
+  const { nextStep, advice, assumed } = await recommend(request, concern.actor, concern.standing);
   const calls = [...evidence.paths, ...(evidence.pathsInUse ?? [])];
   return {
     answer: {
@@ -117,7 +121,7 @@ export async function evaluateAnswer(
       actorNotes: candidates.notes,
       outcome: outcomeOf(standing, actor),
       calls,
-      nextStep: await withTheftAdvice(nextStep, collector.theft, context.found, standing),
+      nextStep: await withTheftAdvice(nextStep, collector.theft, context.found, concern.standing),
       option: advice?.option,
       assumed,
       lastAccess: findLastAccess(collector, actor),
@@ -139,7 +143,7 @@ export async function evaluatePaths(
 ): Promise<EvaluatedPaths> {
   const rated = await rateQuestion(sources, collector, names);
   const standing =
-    question === undefined ? rated.standing : rated.candidates.levelRater.place(rated.actor, question);
+    question === undefined ? rated.standing : rated.candidates.levelRater.placeWorst(rated.candidates.actors, question).standing;
   const { evaluation, actor, cells, by: decidingQuestion } = standing;
   const cell = cells[decidingQuestion];
   return {
@@ -218,6 +222,7 @@ async function createAdviceRequest(
     found,
     collected: evidence,
     collect: (subject, cuts) => collectEvidence(sources, collector, subject, cuts),
+    findShortcuts: () => findShortcuts(sources, found),
     pause: () => sources.admit?.(found, evidence) ?? yieldToEventLoop(),
     level: standing.level,
     attachments: await listAttachments(sources.rows, found.caller),

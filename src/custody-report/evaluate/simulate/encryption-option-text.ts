@@ -24,6 +24,8 @@ export interface Audience {
   readonly needsOperator: boolean;
   /** Whether other machines can call the server over HTTPS. */
   readonly isReachable: boolean;
+  /** Whether the reader's account has single sign-on. */
+  readonly hasSignIn: boolean;
   /** Whether the server has a key host. If so, the option `own-server` is simulated with a key host too. */
   readonly hasKeyHost: boolean;
   /** The name of the reader's declared hardware HSM on the server, if any. A new key store there uses it. */
@@ -35,7 +37,7 @@ export async function audienceOf(
   account: AccountId,
   machine: Machine,
 ): Promise<Audience> {
-  const { endpoint, listensBeyondHost, seal } = machine;
+  const { endpoint, listensBeyondHost, seal, signIn, signInAccount } = machine;
   const setUp = await declaredSetUp(sources, account);
   return {
     account,
@@ -43,6 +45,7 @@ export async function audienceOf(
     isOperator: sources.viewer === undefined,
     needsOperator: sources.viewer !== undefined && setUp.RunBy === 'provider',
     isReachable: listensBeyondHost && endpoint.startsWith('https:'),
+    hasSignIn: Boolean(signIn?.signIn) && signInAccount === account,
     hasKeyHost: seal.isOnKeyHost === true,
     hardware: (await findHardware(sources, account, machine))?.name,
   };
@@ -131,28 +134,39 @@ export function describeOption(id: OptionId, audience: Audience): OptionText {
 function ownHsmSteps(audience: Audience): readonly string[] {
   return [
     'Install Lockholm on a machine on your own premises that is not the server’s. HSM_ADDRESS is its IP address.',
-    ...(audience.needsOperator ? TENANT_CONNECTION_STEPS : operatorConnectionSteps(audience)),
-    'On that machine: lockholm init --as tenant-hsm-host --profile PROFILE --provider nobody',
-    'On that machine: lockholm key-store create NEW_STORE --profile PROFILE --secrets REMOVABLE_DISK',
-    'Disconnect that disk, keep a second copy of the secrets, and record that with the command that was printed.',
-    'lockholm key create NEW_KEY --key-store NEW_STORE',
+    allowListStep(audience),
+    ...signInSteps(audience),
+    'On that machine: lockholm init --as tenant-hsm-host --profile PROFILE --provider nobody --recovery-folder REMOVABLE_DISK',
+    ...createStoreSteps('that machine'),
   ];
 }
 
-/** The steps that let a tenant's HSM machine connect to the server. They need the operator's help. */
-const TENANT_CONNECTION_STEPS = [
-  'Ask the operator to add HSM_ADDRESS to the setting hsm-allow-list.',
-  'Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.',
+/** Returns the steps that create a key store and a key, once the account has an HSM machine. */
+export const createStoreSteps = (machine: string): readonly string[] => [
+  `On ${machine}, with the disk for the secrets connected: lockholm key-store create NEW_STORE --profile PROFILE`,
+  'lockholm key create NEW_KEY --key-store NEW_STORE',
 ];
 
-/** Returns the same steps for a reader who can configure the server. */
-const operatorConnectionSteps = ({ account, isReachable }: Audience): readonly string[] => [
-  isReachable
-    ? 'Add HSM_ADDRESS to the server’s setting hsm-allow-list, and reload its settings.'
-    : 'Restart the server so that the two can reach each other, with: --listen SERVER_ADDRESS:4566 --tls auto --hsm-allow-list HSM_ADDRESS',
-  `lockholm account create-access-key ${account} --out hsms.join`,
-  'Move the file hsms.join to that machine, and run there: lockholm login hsms.join --trust-sender --profile PROFILE',
-];
+/** Returns the step that lets the server connect to the HSM machine. */
+function allowListStep({ needsOperator, isReachable, hasSignIn }: Audience): string {
+  const command = 'lockholm admin set hsm-allow-list+=HSM_ADDRESS --reload';
+  if (needsOperator) return `Ask the operator to run: ${command}`;
+  // A server with single sign-on may be reached through a TLS proxy.
+  return isReachable || hasSignIn
+    ? `On the server: ${command}`
+    : 'Restart the server so that the two can reach each other, with: --listen SERVER_ADDRESS:4566 --tls auto --hsm-allow-list HSM_ADDRESS';
+}
+
+/** Returns the steps that give the HSM machine an administrator's profile, PROFILE. */
+function signInSteps({ account, needsOperator, hasSignIn }: Audience): readonly string[] {
+  if (hasSignIn) return ['On that machine, sign in as an administrator, whose profile is PROFILE: lockholm login SERVER_URL'];
+  if (needsOperator)
+    return ['Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.'];
+  return [
+    `lockholm account create-access-key ${account} --out hsms.join`,
+    'Move the file hsms.join to that machine, and run there: lockholm login hsms.join --trust-sender --profile PROFILE',
+  ];
+}
 
 const NEW_SERVER_OPTIONS =
   '--public-url SERVER_URL --backup BACKUP_FOLDER --recovery-folder RECOVERY_FOLDER --objects BUCKET_URL --objects-endpoint BUCKET_ENDPOINT --objects-credentials BUCKET_CREDENTIALS';

@@ -12,6 +12,7 @@ import { type AccountId, FIRST_ACCOUNT, HOME_REGION } from '@lockholm/base/ids';
 import { assumed, withBasis } from '@lockholm/custody-rules/basis';
 import { type Fact, factsOfKind, TENANT } from '@lockholm/custody-rules/facts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '@lockholm/custody-rules/names';
+import type { KeyStoreRecord } from '@lockholm/kms';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
 import { type HsmCluster, hsmHostUser, type Machine } from '../../collect/state.ts';
 import {
@@ -183,6 +184,12 @@ export function newMaterial(account: AccountId, now: number, clusterId?: NewClus
   const place = { account, region: HOME_REGION, clusterId, storeId: undefined };
   const inHsm = { ...place, lineage: undefined, made: now, erased: undefined };
   return { ...common, backend: 'hsm', storagePeriods: [], inHsm };
+}
+
+/** Returns key material that is generated now in a real key store, and so shares the history of its HSMs. */
+export function newMaterialIn({ account, region, clusterId, id }: KeyStoreRecord, now: number): MaterialHistory {
+  const inHsm = { account, region, clusterId, storeId: id, lineage: NEW_MATERIAL, made: now, erased: undefined };
+  return { ...newMaterial(account, now), backend: 'hsm', storagePeriods: [], inHsm };
 }
 
 /**

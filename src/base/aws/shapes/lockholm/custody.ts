@@ -217,12 +217,17 @@ export const custodyOperations = declareOperations({
           'A key (id, ARN or alias), a bucket, an object (s3://BUCKET/KEY), an HSM cluster, or an option ' +
             'of CompareEncryption.',
         ),
+        Question: doc(
+          question,
+          'Makes Next, After and Steps concern one question. M: key material. U: use of the key. ' +
+            'P: plaintext in transit. Level still covers all three.',
+        ),
         Stopped: stopped,
         WhatIf: supposedChanges,
         SetUp: supposedSetUp,
         WithDiagrams: doc(flag, 'Whether to return the paths as graphs.'),
       },
-      ['Stopped', 'WhatIf', 'SetUp', 'WithDiagrams'],
+      ['Question', 'Stopped', 'WhatIf', 'SetUp', 'WithDiagrams'],
     ),
     output: structure(
       {
