@@ -1,21 +1,28 @@
-/** `key rekey --key` names who loses access, and its steps are run as printed, with the real `aws`. */
+/**
+ * `key rekey --key` names who loses or gains access. Its policy changes are accepted on a real terminal, or
+ * run as printed with the real `aws`.
+ */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PreviewRekeyResponse } from '../../src/base/aws/shapes/lockholm.ts';
+import { quoteForShell } from '../../src/cli/terminal/output.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
+import { lockholmMain } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
 // Subjects: src/custody-report/evaluate/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
 // Subjects: src/base/aws/rekey.ts src/policy/
-await requirePrograms('python-clients', 'bash');
+await requirePrograms('python-clients', 'bash', 'script');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rekey-preview-'));
 const server = await startServer({ data: join(folder, 'data') });
@@ -43,6 +50,27 @@ async function run(script: string, expected = 0, more = {}): Promise<string> {
   const { code, stdout } = await runShell(`exec 2>&1\n${lockholmFunction}\n${script}`, { cwd: folder, env });
   assert.equal(code, expected, `${script}\n${stdout}`);
   return stdout;
+}
+
+/** Runs `key rekey` on a terminal. `answer` gets the output since the last prompt, and returns what to type. */
+async function onTerminal(args: string, answer: (shown: string) => string | Promise<string>) {
+  const words = [process.execPath, lockholmMain, 'key', 'rekey', ...args.split(' ')];
+  const command = `exec ${words.map(quoteForShell).join(' ')}`;
+  const child = spawn('script', ['--quiet', '--return', '--command', command, '/dev/null'], {
+    cwd: folder,
+    env: { ...clientEnvironment(server), HOME: folder },
+  });
+  let shown = '';
+  let answered = 0;
+  child.stdout.setEncoding('utf8').on('data', async (text: string) => {
+    shown += text.replaceAll('\r', '');
+    if (!shown.endsWith('type yes: ')) return;
+    const question = shown.slice(answered);
+    answered = shown.length;
+    child.stdin.write(`${await answer(question)}\r`);
+  });
+  const [code] = await once(child, 'close');
+  return { code, shown };
 }
 
 const commandsIn = (text: string): string =>
@@ -138,6 +166,120 @@ test('a pinned bucket moves by the printed steps, and its applications keep work
   );
   const direct = await call('kms:GenerateDataKey', { KeyId: next, KeySpec: 'AES_256' }, users.plain);
   assert.match(direct.text, /AccessDenied/);
+});
+
+const pinTo = (bucket: string, key: string) => ({
+  Effect: 'Deny',
+  Principal: '*',
+  Action: 's3:PutObject',
+  Resource: `arn:aws:s3:::${bucket}/*`,
+  Condition: { StringNotEquals: { 's3:x-amz-server-side-encryption-aws-kms-key-id': key } },
+});
+const bucketPolicy = async (bucket: string) => succeeded(await s3('GET', `/${bucket}?policy`));
+const inlinePolicies = async (UserName: string) =>
+  succeeded(await call('iam:ListUserPolicies', { UserName })).match(/<member>/g)?.length;
+
+test('on a terminal, each change is shown as a difference with who gains access, and is applied after yes', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('offered', old, pinTo('offered', old));
+  const plain = [onBucket('offered'), allow(USE, old)];
+  const limit = { PolicyName: 'offered', PolicyDocument: policyOf(...plain) };
+  const PermissionsBoundary = element(succeeded(await call('iam:CreatePolicy', limit)), 'Arn');
+  const users = [
+    await createUser('writer', ...plain),
+    await createUser('walled', ...plain, { Effect: 'Deny', Action: 'kms:*', NotResource: old }),
+    await createUser('limited', allow([...OBJECTS, ...USE])),
+  ];
+  await createUser('bystander', allow(USE));
+  for (const UserName of ['limited', 'bystander'])
+    succeeded(await call('iam:PutUserPermissionsBoundary', { UserName, PermissionsBoundary }));
+
+  const questions: string[] = [];
+  const { code, shown } = await onTerminal(`offered --key ${next}`, (question) => {
+    questions.push(question);
+    return 'yes';
+  });
+  assert.equal(code, 0, shown);
+  assert.doesNotMatch(shown, /aws (?:iam|kms|s3api)|as things are/);
+  const managed = questions.find((each) => each.includes('The managed policy')) ?? '';
+  assert.match(managed, new RegExp(`^\\+ +"${next}"`, 'm'));
+  assert.match(managed, /gain access to the new key:\n.*user\/bystander\n.*user\/limited\n/);
+  assert.doesNotMatch(managed, /s3:GetObject/);
+  assert.match(questions.at(-2) ?? '', /upload under the new key:\n.*user\/writer\n/s);
+  assert.match(shown, new RegExp(`Terraform.*kms_master_key_id to ${next}`));
+  succeeded(await call('kms:DisableKey', { KeyId: old }));
+  await expectWorking('offered', users);
+  assert.ok(!(await bucketPolicy('offered')).includes(old));
+});
+
+test('a key policy is changed on a terminal too', async () => {
+  const onlyRoot = { Condition: { StringEquals: { 'aws:PrincipalArn': `${IAM}:root` } } };
+  const next = await createKey({ ...toAccount, ...onlyRoot });
+  await createBucket('named');
+  const user = await createUser('namer', onBucket('named'));
+  const { code, shown } = await onTerminal(`named --key ${next}`, () => 'yes');
+  assert.deepEqual([code, shown.includes(`The policy of the key ${next}:`)], [0, true], shown);
+  await expectWorking('named', [user]);
+});
+
+test('Enter changes nothing, and --yes moves the data but changes no policy', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('declined', old);
+  await createUser('decliner', onBucket('declined'), allow(USE, old));
+  const declined = await onTerminal(`declined --key ${next}`, () => '');
+  assert.match(declined.shown, /To apply this change.*as things are/s);
+  assert.deepEqual([declined.code, await keyOf('/declined/a'), await inlinePolicies('decliner')], [1, old, 1]);
+  const forced = await onTerminal(`declined --key ${next} --yes`, () => 'yes');
+  assert.deepEqual([forced.code, await keyOf('/declined/a'), await inlinePolicies('decliner')], [0, next, 1]);
+});
+
+test('a policy that changes while the question is open is refused, and keeps that change', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('edited', old, pinTo('edited', old));
+  const Sid = 'AddedMeanwhile';
+  const { code, shown } = await onTerminal(`edited --key ${next}`, async () => {
+    await s3('PUT', '/edited?policy', { body: policyOf({ ...pinTo('edited', old), Sid }) });
+    return 'yes';
+  });
+  assert.match(shown, /The policy of the bucket edited has changed meanwhile/);
+  const policy = await bucketPolicy('edited');
+  assert.deepEqual([code, policy.includes(Sid), policy.includes(next)], [1, true, false]);
+  assert.equal(await keyOf('/edited/a'), old);
+});
+
+test('the removal of the old key from the bucket policy is offered again by a later run', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('postponed', old, pinTo('postponed', old));
+  const args = `postponed --key ${next}`;
+  await onTerminal(args, (question) => (question.includes('still allows the old key') ? '' : 'yes'));
+  assert.deepEqual([await keyOf('/postponed/a'), (await bucketPolicy('postponed')).includes(old)], [next, true]);
+  await onTerminal(args, () => 'yes');
+  assert.ok(!(await bucketPolicy('postponed')).includes(old));
+});
+
+test('a bucket moves back to SSE-S3 only after the user has seen who gains access', async () => {
+  const old = await createKey();
+  await createBucket('returned', old);
+  const reader = await createUser('keyless', onBucket('returned'));
+  assert.match(
+    await run('lockholm key rekey returned --sse-s3', 2),
+    /Under SSE-S3, these gain access to the objects:\n(?: {2}.*\n)*.*user\/keyless\n/,
+  );
+  assert.equal((await s3('GET', '/returned/a', reader)).status, 403);
+
+  assert.match(await run('lockholm key rekey returned --sse-s3 --yes'), /default key is now SSE-S3/);
+  succeeded(await call('kms:DisableKey', { KeyId: old }));
+  await expectWorking('returned', [reader]);
+  assert.doesNotMatch(succeeded(await s3('GET', '/returned?encryption')), /kms/i);
+  assert.match(await run('lockholm key rekey returned --sse-s3'), /re-encrypted: 0\./);
+  await run(`lockholm key rekey returned --sse-s3 --key ${old}`, 2);
+});
+
+test('a bucket policy that requires a KMS key stops the move to SSE-S3', async () => {
+  const old = await createKey();
+  await createBucket('required', old, pinTo('required', old));
+  assert.match(await run('lockholm key rekey required --sse-s3 --yes', 1), /under SSE-S3\. Check the bucket policy/);
+  assert.equal(await keyOf('/required/a'), old);
 });
 
 test('a bucket moves from SSE-S3 to a key whose policy ignores IAM', async () => {

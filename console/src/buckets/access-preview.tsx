@@ -1,4 +1,4 @@
-/** Shows who would lose access to a bucket's objects under another key, and whose access would grow. */
+/** Shows who would lose or gain access to a bucket's objects under another key. */
 import Alert from '@cloudscape-design/components/alert';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import { needsConsent, previewLines, previewRequest } from '../../../src/base/aws/rekey.ts';
@@ -10,7 +10,7 @@ import { Prose } from '../components/prose.tsx';
 import { useCustody } from '../custody/queries.ts';
 
 /** Matches the complete name of a key, so that no preview is requested for most of what the user types. */
-const KEY_NAME = /(?:^|:key\/)[\w-]{36}$|(?:^|:)alias\/[\w/-]+$/;
+const KEY_NAME = /^AES256$|(?:^|:key\/)[\w-]{36}$|(?:^|:)alias\/[\w/-]+$/;
 
 /** Loads the preview for a bucket, or for a folder or an object in it. Without a key, nothing is loaded. */
 export const useAccessPreview = (name: string, key = '') =>

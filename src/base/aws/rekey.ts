@@ -104,20 +104,23 @@ export function previewRequest(name: string, KeyId: string): PreviewRekeyRequest
 }
 
 /**
- * Whether the user must confirm a move to another key: it removes a principal's access, worsens an answer of
+ * Whether the user must confirm a move to another key: it changes a principal's access, worsens an answer of
  * the custody report, or could not be checked.
  */
-export const needsConsent = ({ Losses, Worse, Unchecked }: PreviewRekeyResponse): boolean =>
-  Losses.length + Worse.length + Unchecked.length > 0;
+export const needsConsent = ({ Losses, Gains, Worse, Unchecked }: PreviewRekeyResponse): boolean =>
+  Losses.length + Gains.length + Worse.length + Unchecked.length > 0;
 
 /** Returns the warnings that are shown before a move to another key. */
 export const previewLines = ({
   KeyArn,
   Losses,
+  Gains,
   Worse,
   Unchecked,
 }: PreviewRekeyResponse): readonly string[] => [
-  ...(Losses.length === 0 ? [] : [`Under ${KeyArn}, these lose access:`, ...Losses.map(lossLine)]),
+  ...(Losses.length === 0 ? [] : [`Under ${keyText(KeyArn)}, these lose access:`, ...Losses.map(lossLine)]),
+  ...(Gains.length === 0 ? [] : [`Under ${keyText(KeyArn)}, these gain access to the objects:`]),
+  ...Gains.map((principal) => `  ${principal}`),
   ...(Worse.length === 0 ? [] : ['Can they read it without you? The answer gets worse for:']),
   ...Worse.map(
     ({ Name, Before, After }) => `  ${Name}: from “${Before.Answer}” to “${After.Answer}” (${After.How})`,

@@ -4,10 +4,10 @@
  */
 
 import { retryWhilePaused } from '@lockholm/base/aws/backup-pause';
-import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '@lockholm/base/aws/rekey';
+import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey, SSE_S3 } from '@lockholm/base/aws/rekey';
 import { exponentialBackoff, retry } from '@lockholm/base/scheduling/retry';
 import { parseLongXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -19,7 +19,8 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
-import { confirmRekey, laterLines } from './rekey-preview.ts';
+import { narrowPolicy, oldCopiesLines, terraformLine } from './rekey-closing.ts';
+import { confirmRekey, fetchPreview } from './rekey-preview.ts';
 
 /**
  * The number of attempts for a page. They take about half a minute, which outlasts a restart or a failover.
@@ -41,9 +42,10 @@ const defineCommand = (program: Command) =>
           `${KEY_HELP} to re-encrypt under (default: the newest material of each version’s current key)`,
           parseKeyArgument,
         )
+        .addOption(new Option('--sse-s3', 're-encrypt under SSE-S3, without a KMS key').conflicts('key'))
         .option(
           '--yes',
-          'do not ask for confirmation, even if a principal loses access or the custody report gets worse',
+          'do not ask for confirmation, even if a principal loses or gains access, or the custody report gets worse; no policy is changed',
         )
         .option(
           '--despite-backup',
@@ -60,8 +62,9 @@ export function registerRekey(program: Command): void {
 }
 
 async function rekey(name: string, options: Options): Promise<void> {
-  const request = rekeyRequest(name, options.key);
-  const preview = options.key === undefined ? undefined : await confirmRekey(name, options.key, options);
+  const key = options.sseS3 ? SSE_S3 : options.key;
+  const request = rekeyRequest(name, key);
+  const preview = key === undefined ? undefined : await confirmRekey(name, key, options);
   const api = await ApiClient.open(options, 's3');
   if (!options.despiteBackup) await printBackupSpace(pagesOf(api, request, { estimate: '' }));
   const rekeyPage = pagesOf(api, request, options.despiteBackup ? { 'despite-backup': '' } : {});
@@ -77,13 +80,17 @@ async function rekey(name: string, options: Options): Promise<void> {
   if (Rekeyed + Unchanged + Left.length === 0 && request.query.prefix !== '')
     throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
   if (!isComplete(result)) process.exitCode = EXIT_INCOMPLETE;
-  if (options.json) return printJson({ ...result, Preview: preview });
-  const copies = [
-    'The database and backups still have copies under the old material. To see what they expose:',
-    `  ${commandLine(options, 'custody', 'report', `s3://${request.bucket}`)}`,
-  ];
-  const later = preview && isComplete(result) ? laterLines(preview, options) : [];
-  printLines([...rekeyLines(result), ...later, ...(Rekeyed === 0 ? [] : copies)]);
+  // After the move, the preview reports what remains to do.
+  const after = key !== undefined && isComplete(result) ? await fetchPreview(name, key, options) : undefined;
+  if (options.json) return printJson({ ...result, Preview: preview, OldCopies: after?.OldCopies });
+  printLines([...rekeyLines(result), ...(preview && request.query.prefix === '' ? [terraformLine(preview)] : [])]);
+  if (after) await narrowPolicy(after, options);
+  if (after?.OldCopies) printLines(oldCopiesLines(after.OldCopies, request.bucket, options));
+  else if (Rekeyed > 0)
+    printLines([
+      'The database and backups still have copies under the old material. To see what they expose:',
+      `  ${commandLine(options, 'custody', 'report', `s3://${request.bucket}`)}`,
+    ]);
 }
 
 /** Prints the space that the server's backup will need, if the server has a backup. */

@@ -1,15 +1,16 @@
 /**
  * Implements PreviewRekey, which shows what re-encrypting a bucket's objects under another key would change:
- * which principals would lose access, and who would gain access according to the custody report. See
- * docs/internals/design.md#re-encryption.
+ * which principals would lose or gain access, and who would gain access according to the custody report. Once
+ * the objects have moved, it shows what remains to do. See docs/internals/design.md#re-encryption.
  */
 
 import { isBucketName } from '@lockholm/base/aws/bucket-name';
 import { isUniqueId } from '@lockholm/base/aws/deleted-principals';
+import { SSE_S3 } from '@lockholm/base/aws/rekey';
 import type { PreviewRekeyRequest, PreviewRekeyResponse } from '@lockholm/base/aws/shapes/lockholm';
-import { type AccountId, keyArn, parseAccountId, parseKeyId, rootArn } from '@lockholm/base/ids';
+import { type AccountId, assertDefined, keyArn, parseAccountId, parseKeyId, rootArn } from '@lockholm/base/ids';
 import { TooManyWays } from '@lockholm/custody-rules/evaluate-facts';
-import { ANYBODY, customerKeysName } from '@lockholm/custody-rules/names';
+import { ANYBODY, bucketName, customerKeysName } from '@lockholm/custody-rules/names';
 import { SubjectError } from '@lockholm/custody-rules/subject-name';
 import { currentMaterialIfAny } from '@lockholm/kms';
 import {
@@ -26,7 +27,9 @@ import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { getBucket, type StoredBucket, uploadTable } from '@lockholm/s3';
 import { bucketGate, type Gate, keyGate, type PrincipalNode } from '../../collect/access.ts';
 import {
+  type FoundSubject,
   findSubject,
+  findWithHistory,
   type KeyHistory,
   type KeyName,
   kmsKeyHistory,
@@ -36,6 +39,8 @@ import {
 import type { ReporterParts } from '../parts.ts';
 import type { Protection, Scope } from './access.ts';
 import { Losses, type Move } from './losses.ts';
+import { findOldCopies } from './old-copies.ts';
+import { commandOf } from './policy-changes.ts';
 import { type KeyInUse, worseAnswers } from './worse-answers.ts';
 
 /**
@@ -72,12 +77,9 @@ export async function previewRekey(
   if (bucket === undefined) throw new SubjectError(`your account has no bucket ${Bucket}`);
   const uploads = await rows.scan(uploadTable, `${bucket.id}/${prefix}`, { limit: 1 });
   const scope = { bucket, prefix, isExact, affectsWriters: prefix === '' || uploads.length > 0 };
-  const key = await findKey(rows, bucket, KeyId);
-  const { arn, aliases, gate } = await protectionOf(rows, show, key.name, key);
-  if (arn === undefined || gate === undefined) throw new SubjectError(`the key ${KeyId} was deleted`);
-  const old = (await oldKeysOf(rows, scope)).filter(
-    ({ history }) => history?.nameInFacts !== key.nameInFacts,
-  );
+  const key = KeyId === SSE_S3 ? undefined : await findKey(rows, bucket, KeyId);
+  const to = key && (await newKeyOf(rows, show, key, KeyId));
+  const old = (await oldKeysOf(rows, scope)).filter(({ name }) => (name && keyArn(name, name.id)) !== to?.arn);
   if (old.length > MAX_OLD_KEYS)
     throw new SubjectError(`the objects are under more than ${MAX_OLD_KEYS} keys: move a folder at a time`);
   const move: Move = {
@@ -87,17 +89,48 @@ export async function previewRekey(
       ...(await protectionOf(rows, show, name, history)),
       isUnused,
     })),
-    to: { arn, aliases, gate, isManaged: key.record?.manager === 'AWS' },
+    to,
   };
+  const principals = await principalsOf(rows, move);
   const check = new Losses(move);
-  const { losses, steps } = await check.find(await principalsOf(rows, move));
+  const { losses, gains, changes } = await check.find(principals);
+  // Once all objects have moved, only the bucket's history has the old keys.
+  const moved = old.length > 0 ? undefined : await findWithHistory(sources, bucketName(bucket.id)).catch(ignoreUnknown);
+  const replaced = moved ? await earlierKeysOf(rows, show, moved, key) : move.from;
+  const later = await check.narrowBucketPolicy(replaced, principals);
   return {
-    KeyArn: arn,
+    KeyArn: to?.arn ?? SSE_S3,
     Losses: losses,
-    Steps: steps,
-    LaterSteps: check.laterSteps(),
-    ...(await compareCustody(sources, bucket, old, key)),
+    Gains: gains,
+    Changes: changes,
+    Steps: changes.map(commandOf),
+    LaterChanges: later,
+    LaterSteps: later.map(commandOf),
+    OldCopies: moved && (await findOldCopies(sources, moved).catch(ignoreUnevaluated)),
+    ...(await compareCustody(sources, bucket, old, key ?? (await sseS3KeyOf(sources, bucket)))),
   };
+}
+
+async function newKeyOf(rows: Rows, show: ShowPolicy, key: KeyHistory, given: string): Promise<Move['to']> {
+  const { arn, aliases, gate } = await protectionOf(rows, show, key.name, key);
+  if (arn === undefined || gate === undefined) throw new SubjectError(`the key ${given} was deleted`);
+  return { arn, aliases, gate, isManaged: key.record?.manager === 'AWS' };
+}
+
+/** Returns the account's SSE-S3 root key. It exists, because it also protects the metadata of every bucket. */
+const sseS3KeyOf = async ({ rows }: ReporterParts, { value }: StoredBucket): Promise<KeyHistory> =>
+  assertDefined(await s3RootHistory(rows, value.account), 'SSE-S3 root key');
+
+/** Returns the keys that the bucket's objects were under before they moved to `present`. */
+function earlierKeysOf(
+  rows: Rows,
+  show: ShowPolicy,
+  { earlier = [] }: FoundSubject,
+  present: KeyHistory | undefined,
+): Promise<readonly Protection[]> {
+  const keys = new Map(earlier.flatMap(({ under }) => (under ? [[under.key.nameInFacts, under.key]] : [])));
+  const others = [...keys.values()].filter(({ nameInFacts }) => nameInFacts !== present?.nameInFacts);
+  return Array.fromAsync(others, (key) => protectionOf(rows, show, key.name, key));
 }
 
 async function compareCustody(
@@ -164,6 +197,10 @@ async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promis
   if (byKey.has(name && keyArn(name, name.id))) return old;
   const materials = history ? withNewestMaterial(history).materials : [];
   return [...old, { name, history, materials, isUnused: true }];
+}
+
+function ignoreUnevaluated(error: unknown): undefined {
+  if (!(error instanceof TooManyWays)) ignoreUnknown(error);
 }
 
 function ignoreUnknown(error: unknown): undefined {

@@ -4,7 +4,7 @@
  * same content under the old and the new key.
  */
 
-import type { WorseAnswer } from '@lockholm/base/aws/shapes/lockholm';
+import type { ChangedAnswer } from '@lockholm/base/aws/shapes/lockholm';
 import { actorsOf } from '@lockholm/custody-rules/actors';
 import { compareLevels } from '@lockholm/custody-rules/levels';
 import { bucketName } from '@lockholm/custody-rules/names';
@@ -34,14 +34,14 @@ export async function worseAnswers(
   bucket: StoredBucket,
   from: readonly KeyInUse[],
   to: KeyInUse,
-): Promise<readonly WorseAnswer[]> {
+): Promise<readonly ChangedAnswer[]> {
   const collector = await Collector.open(sources);
   const levelRaterOf = async (under: KeyInUse) => {
     const found = bucketUnder(bucket, under, sources.now());
     return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
   };
   const after = await levelRaterOf(to);
-  const worse = new Map<string, WorseAnswer>();
+  const worse = new Map<string, ChangedAnswer>();
   for (const old of from) {
     const before = await levelRaterOf(old);
     for (const actor of [...mainParties(after.evaluation), ...actorsOf(after.evaluation)]) {

@@ -47,12 +47,36 @@ const accessLoss = structure(
 );
 export type AccessLoss = ValueOf<typeof accessLoss>;
 
-const worseAnswer = structure({
+const policyChange = structure(
+  {
+    Kind: doc(oneOf('key', 'bucket', 'managed', 'user', 'group', 'role'), 'What has the policy.'),
+    Target: doc(text, 'The ARN of the key or managed policy, or the name of the bucket, user, group or role.'),
+    PolicyName: doc(text, 'The name of an inline policy.'),
+    Before: doc(text, 'The policy as it is now. Absent for a new policy.'),
+    After: doc(text, 'The proposed policy.'),
+    Gains: doc(listOf(text), 'The principals that the change lets use the new key, or upload under it.'),
+  },
+  ['PolicyName', 'Before'],
+);
+export type PolicyChange = ValueOf<typeof policyChange>;
+
+const changedAnswer = structure({
   Name: doc(text, 'The name of the party.'),
-  Before: doc(rating, 'The answer under an old key.'),
-  After: doc(rating, 'The answer under the new key.'),
+  Before: doc(rating, 'The answer before the change.'),
+  After: doc(rating, 'The answer after the change.'),
 });
-export type WorseAnswer = ValueOf<typeof worseAnswer>;
+export type ChangedAnswer = ValueOf<typeof changedAnswer>;
+
+const oldCopies = structure(
+  {
+    Exposures: doc(listOf(text), 'A sentence for each place that has the data under an earlier key.'),
+    Steps: doc(listOf(text), "The operator's commands and work by hand that remove those copies."),
+    Date: doc(text, 'The day (UTC) by which the last backup expires, if the steps are done today.'),
+    Better: doc(listOf(changedAnswer), 'The main parties whose answer improves once the copies are gone.'),
+  },
+  ['Date'],
+);
+export type OldCopies = ValueOf<typeof oldCopies>;
 
 export const keyDependentOperations = declareOperations({
   ListKeyDependents: {
@@ -75,31 +99,32 @@ export const keyDependentOperations = declareOperations({
 
   PreviewRekey: {
     documentation:
-      "Reports who would lose access if a bucket's objects moved to another key, and for whom the " +
-      'custody answer would get worse. It changes nothing.',
+      "Reports who would lose or gain access if a bucket's objects moved to another key, and for whom the " +
+      'custody answer would get worse. After the move, it reports what remains to do. It changes nothing.',
     input: structure(
       {
         Bucket: doc(name, 'The name of a bucket of your account.'),
-        KeyId: doc(name, 'The id, ARN or alias of the new key.'),
+        KeyId: doc(name, 'The id, ARN or alias of the new key, or AES256 for SSE-S3.'),
         Prefix: doc(objectPrefix, 'Limits the move to the objects whose names begin with it.'),
         IsExact: doc(flag, 'Whether Prefix is the whole name of one object.'),
       },
       ['Prefix', 'IsExact'],
     ),
-    output: structure({
-      KeyArn: doc(text, 'The ARN of the new key.'),
-      Losses: doc(listOf(accessLoss), 'The principals that would lose access.'),
-      Worse: doc(listOf(worseAnswer), 'The parties whose custody answer would get worse.'),
-      Unchecked: doc(listOf(text), 'What could not be compared.'),
-      Steps: doc(
-        listOf(text),
-        'The commands to run before the move, so that the principals keep their access.',
-      ),
-      LaterSteps: doc(
-        listOf(text),
-        'The commands that remove the old key from the bucket policy afterwards.',
-      ),
-    }),
+    output: structure(
+      {
+        KeyArn: doc(text, 'The ARN of the new key, or AES256.'),
+        Losses: doc(listOf(accessLoss), 'The principals that would lose access.'),
+        Gains: doc(listOf(text), 'The principals that could read objects which an old key keeps from them.'),
+        Worse: doc(listOf(changedAnswer), 'The parties whose custody answer would get worse.'),
+        Unchecked: doc(listOf(text), 'What could not be compared.'),
+        Changes: doc(listOf(policyChange), 'The changes before the move that keep the access of principals.'),
+        Steps: doc(listOf(text), 'The commands that make Changes.'),
+        LaterChanges: doc(listOf(policyChange), 'The change that removes the old key from the bucket policy.'),
+        LaterSteps: doc(listOf(text), 'The commands that make LaterChanges.'),
+        OldCopies: doc(oldCopies, 'Present if all objects have moved, but copies under earlier keys remain.'),
+      },
+      ['OldCopies'],
+    ),
   },
 });
 
