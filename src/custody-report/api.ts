@@ -42,7 +42,10 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
   return {
     async AskCustody({ Who, Subject, Question, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
       const given = SetUp && new Reporter(await withSetUp(sources, SetUp));
-      const found = await asked(Stopped, given).simulating(WhatIf).ask(Who, Subject, Question).catch(refuseUnknown);
+      const found = await asked(Stopped, given)
+        .simulating(WhatIf)
+        .ask(Who, Subject, Question)
+        .catch(refuseUnknown);
       return {
         Subject: found.subject,
         Actor: found.actor,

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { hash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -228,7 +228,10 @@ test('Enter changes nothing, and --yes moves the data but changes no policy', as
   await createUser('decliner', onBucket('declined'), allow(USE, old));
   const declined = await onTerminal(`declined --key ${next}`, () => '');
   assert.match(declined.shown, /To apply this change.*as things are/s);
-  assert.deepEqual([declined.code, await keyOf('/declined/a'), await inlinePolicies('decliner')], [1, old, 1]);
+  assert.deepEqual(
+    [declined.code, await keyOf('/declined/a'), await inlinePolicies('decliner')],
+    [1, old, 1],
+  );
   const forced = await onTerminal(`declined --key ${next} --yes`, () => 'yes');
   assert.deepEqual([forced.code, await keyOf('/declined/a'), await inlinePolicies('decliner')], [0, next, 1]);
 });
@@ -252,7 +255,10 @@ test('the removal of the old key from the bucket policy is offered again by a la
   await createBucket('postponed', old, pinTo('postponed', old));
   const args = `postponed --key ${next}`;
   await onTerminal(args, (question) => (question.includes('still allows the old key') ? '' : 'yes'));
-  assert.deepEqual([await keyOf('/postponed/a'), (await bucketPolicy('postponed')).includes(old)], [next, true]);
+  assert.deepEqual(
+    [await keyOf('/postponed/a'), (await bucketPolicy('postponed')).includes(old)],
+    [next, true],
+  );
   await onTerminal(args, () => 'yes');
   assert.ok(!(await bucketPolicy('postponed')).includes(old));
 });
@@ -278,7 +284,10 @@ test('a bucket moves back to SSE-S3 only after the user has seen who gains acces
 test('a bucket policy that requires a KMS key stops the move to SSE-S3', async () => {
   const old = await createKey();
   await createBucket('required', old, pinTo('required', old));
-  assert.match(await run('lockholm key rekey required --sse-s3 --yes', 1), /under SSE-S3\. Check the bucket policy/);
+  assert.match(
+    await run('lockholm key rekey required --sse-s3 --yes', 1),
+    /under SSE-S3\. Check the bucket policy/,
+  );
   assert.equal(await keyOf('/required/a'), old);
 });
 

@@ -50,18 +50,28 @@ test('each answer lists only the steps that are still needed, until it is "No"',
   assert.equal(steps[0], 'lockholm key create NEW_KEY --key-store NEW_STORE');
 });
 
-const BACKUP = [`${PUBLIC} --backup repository --backup-days 2`, RENTED, 'lockholm backup init repository'] as const;
+const BACKUP = [
+  `${PUBLIC} --backup repository --backup-days 2`,
+  RENTED,
+  'lockholm backup init repository',
+] as const;
 
 test('a store whose secrets were on the server is not offered', options, async () => {
   await using closing = new AsyncDisposableStack();
   const reader = await startReader(closing, ...BACKUP);
   await reader.storeData();
   const { steps } = await reader.askAboutMaterial();
-  for (const step of steps.slice(0, steps.findIndex((each) => each.startsWith('lockholm key rekey'))))
+  for (const step of steps.slice(
+    0,
+    steps.findIndex((each) => each.startsWith('lockholm key rekey')),
+  ))
     await reader.carryOut(step);
   await reader.type(`cluster=$(aws cloudhsmv2 describe-clusters --query 'Clusters[0].ClusterId' --output text)
     aws cloudhsmv2 tag-resource --resource-id $cluster --tag-list Key=${SECRETS_TAG},Value=server; echo done`);
-  await waitFor('the backup to have the key', async () => (await reader.askAboutMaterial('alias/NEW_KEY')).answer !== 'No');
+  await waitFor(
+    'the backup to have the key',
+    async () => (await reader.askAboutMaterial('alias/NEW_KEY')).answer !== 'No',
+  );
   const later = await reader.askAboutMaterial();
   assert.match(later.steps[0] ?? '', /^On 10\.0\.0\.2, .*: lockholm key-store create /, later.shown);
 });

@@ -219,7 +219,8 @@ class Reader {
 
   /** Without a terminal, the command cannot wait for the disk, and prints how to record its removal. */
   async #createStore(create: string): Promise<void> {
-    const printed = await this.#own.run(`export LOCKHOLM_CONFIG=hsms/lockholm.yaml TEST_DISKS=${this.#values.REMOVABLE_DISK}
+    const printed =
+      await this.#own.run(`export LOCKHOLM_CONFIG=hsms/lockholm.yaml TEST_DISKS=${this.#values.REMOVABLE_DISK}
       NODE_OPTIONS=--import=${SEPARATE_DISKS} ${create}`);
     await this.#own.run(/aws cloudhsmv2 tag-resource .*/.exec(printed)?.[0] ?? assert.fail(printed));
   }

@@ -38,7 +38,11 @@ export function RekeyStep({ command }: { readonly command: string }) {
   if (name === undefined) return null;
   return (
     <div>
-      <RekeyButton name={name} needsKey={key !== undefined} initialKey={key === 'NEW_KEY' ? undefined : key} />
+      <RekeyButton
+        name={name}
+        needsKey={key !== undefined}
+        initialKey={key === 'NEW_KEY' ? undefined : key}
+      />
     </div>
   );
 }

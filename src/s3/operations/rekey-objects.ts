@@ -167,7 +167,9 @@ async function newDefault(
   if (!(await may('s3:PutEncryptionConfiguration')))
     throw accessDenied('Moving a bucket to another key needs the permission s3:PutEncryptionConfiguration.');
   if (!(await may('s3:PutObject', { key: '*', encryption: encryptionConditions(encryption) })))
-    throw accessDenied(`You may not upload to this bucket under ${keyText(keyArn)}. Check the bucket policy.`);
+    throw accessDenied(
+      `You may not upload to this bucket under ${keyText(keyArn)}. Check the bucket policy.`,
+    );
   return encryption;
 }
 

@@ -70,7 +70,12 @@ type AskOptions = OptionsOf<typeof defineCommand>;
 export function registerAsk(custody: Command): void {
   defineCommand(custody).action(async (Who, Subject, options) => {
     const Question = options.question && QUESTIONS[options.question];
-    const found = await callCustody(options, 'AskCustody', { Who, Subject, Question, WhatIf: options.whatIf });
+    const found = await callCustody(options, 'AskCustody', {
+      Who,
+      Subject,
+      Question,
+      WhatIf: options.whatIf,
+    });
     // The server can list all access paths only for the current state. With `--what-if`, only the one path in
     // the answer is shown.
     const Explanation =
@@ -148,10 +153,20 @@ function paragraphsOf(
  * Returns the paragraphs that state the answer's assumptions about the deployment, and the recommended next
  * step. `hint` is appended if that step has commands. `question` is the value of `--question`.
  */
-export function nextParagraphs(found: AskCustodyResponse, hint: string, question?: string): readonly string[] {
+export function nextParagraphs(
+  found: AskCustodyResponse,
+  hint: string,
+  question?: string,
+): readonly string[] {
   const { Answer, Because, Noticed, Assumed, Next, After, Steps } = found;
   const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
-  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn, question && `The answer for ${question}`);
+  const [, next] = answerParagraphs(
+    [Answer, Because, Noticed],
+    Next,
+    After?.Answer,
+    leadIn,
+    question && `The answer for ${question}`,
+  );
   // A next step that is a single command already ends with that command.
   const hasMore = Steps.some((each) => !Next.endsWith(parseStep(each).command || each));
   const step = After || hasMore ? `${next} ${hint}`.trim() : next;

@@ -22,7 +22,9 @@ export async function narrowPolicy({ LaterChanges, LaterSteps }: Preview, option
   if (!isInteractive(options))
     return printLines([heading, ...LaterSteps.map((step) => `  ${withTarget(step, options)}`), REPEAT]);
   printNotice(heading);
-  printNotice((await offerChanges(LaterChanges, options)) ? REPEAT : 'To remove it later, repeat this command.');
+  printNotice(
+    (await offerChanges(LaterChanges, options)) ? REPEAT : 'To remove it later, repeat this command.',
+  );
 }
 
 /** Warns that a tool which manages the bucket would undo the move. */
@@ -36,7 +38,9 @@ export function oldCopiesLines(copies: OldCopies, bucket: string, options: Optio
   const { Exposures, Steps, Better } = copies;
   const ask = commandLine(options, 'custody', 'ask', 'provider', `s3://${bucket}`, '--question', 'material');
   // The operator's commands need the data folder at most, and never the caller's profile.
-  const steps = Steps.map((step) => (parseStep(step).instruction ? step : withTarget(step, { data: options.data })));
+  const steps = Steps.map((step) =>
+    parseStep(step).instruction ? step : withTarget(step, { data: options.data }),
+  );
   return [
     '',
     'What still exposes the data:',

@@ -20,7 +20,10 @@ const NEEDS_TERMINAL = 'Policies are changed only on a terminal.';
  * Shows each change, and makes it if the user agrees. Resolves with whether any policy was changed. Rejects
  * with a Failure if a policy is no longer the one that was shown.
  */
-export async function offerChanges(changes: readonly PolicyChange[], options: ProfileOptions): Promise<boolean> {
+export async function offerChanges(
+  changes: readonly PolicyChange[],
+  options: ProfileOptions,
+): Promise<boolean> {
   let hasChanged = false;
   for (const change of changes) {
     printNotice(changeLines(change).map(printable).join('\n'));
@@ -39,7 +42,8 @@ function nameOf({ Kind, Target, PolicyName }: PolicyChange): string {
 
 function changeLines(change: PolicyChange): readonly string[] {
   const { Kind, Before, After, Gains } = change;
-  const gain = Kind === 'bucket' ? 'These can then upload under the new key:' : 'These gain access to the new key:';
+  const gain =
+    Kind === 'bucket' ? 'These can then upload under the new key:' : 'These gain access to the new key:';
   return [
     '',
     `${nameOf(change)}${Before === undefined ? ' (new)' : ''}:`,
@@ -59,7 +63,9 @@ function differenceLines(before: string | undefined, after: string): readonly st
   const statementsOf = (policy: string) =>
     [JSON.parse(policy).Statement].flat().map((each) => JSON.stringify(each, undefined, 2).split('\n'));
   const [old, changed] = [before === undefined ? [] : statementsOf(before), statementsOf(after)];
-  return Array.from({ length: Math.max(old.length, changed.length) }, (_, index) => diff(old[index] ?? [], changed[index] ?? []))
+  return Array.from({ length: Math.max(old.length, changed.length) }, (_, index) =>
+    diff(old[index] ?? [], changed[index] ?? []),
+  )
     .filter((lines) => lines.some(([kind]) => kind !== 0))
     .flatMap((lines) => lines.map(([kind, line]) => `${MARKS[kind]} ${line}`));
 }
@@ -73,12 +79,15 @@ async function applyChange(change: PolicyChange, options: ProfileOptions): Promi
   const present = await read().catch(ignoreMissing);
   const parse = (policy: string | undefined): unknown => policy && JSON.parse(policy);
   if (!isDeepStrictEqual(parse(present), parse(change.Before)))
-    throw new Failure(`${nameOf(change)} has changed meanwhile, and was left as it is. Run the command again.`);
+    throw new Failure(
+      `${nameOf(change)} has changed meanwhile, and was left as it is. Run the command again.`,
+    );
   await write();
 }
 
 function ignoreMissing(error: unknown): undefined {
-  if (!(error instanceof ApiFailure && ['NoSuchEntity', 'NoSuchBucketPolicy'].includes(error.code))) throw error;
+  if (!(error instanceof ApiFailure && ['NoSuchEntity', 'NoSuchBucketPolicy'].includes(error.code)))
+    throw error;
 }
 
 interface PolicyCalls {
@@ -129,7 +138,8 @@ function inlinePolicyCalls(
   const noun = IAM_NOUNS[kind];
   const names = { [`${noun}Name`]: Target, PolicyName };
   return {
-    read: async () => decodeURIComponent((await api.iam(`Get${noun}Policy`, names))?.one('PolicyDocument')?.text ?? ''),
+    read: async () =>
+      decodeURIComponent((await api.iam(`Get${noun}Policy`, names))?.one('PolicyDocument')?.text ?? ''),
     write: () => api.iam(`Put${noun}Policy`, { ...names, PolicyDocument: After }),
   };
 }

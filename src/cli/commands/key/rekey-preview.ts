@@ -63,7 +63,15 @@ function stepLines(preview: Preview, name: string, key: string, options: Options
   // Add `--yes` to the suggested command if some principals lose access even after the steps. The user has
   // already seen that warning.
   const rest = { ...preview, Losses: preview.Losses.filter(({ Note }) => Note !== undefined) };
-  const again = commandLine(options, 'key', 'rekey', name, '--key', key, ...(needsConsent(rest) ? ['--yes'] : []));
+  const again = commandLine(
+    options,
+    'key',
+    'rekey',
+    name,
+    '--key',
+    key,
+    ...(needsConsent(rest) ? ['--yes'] : []),
+  );
   return [
     'One step can give the new key to several of them. To shut one out, first attach a policy that denies it',
     'everything, or remove its account from your policies. Then run this command again, for new steps.',

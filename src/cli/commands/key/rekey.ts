@@ -4,7 +4,14 @@
  */
 
 import { retryWhilePaused } from '@lockholm/base/aws/backup-pause';
-import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey, SSE_S3 } from '@lockholm/base/aws/rekey';
+import {
+  isComplete,
+  type RequestPage,
+  rekeyLines,
+  rekeyRequest,
+  runRekey,
+  SSE_S3,
+} from '@lockholm/base/aws/rekey';
 import { exponentialBackoff, retry } from '@lockholm/base/scheduling/retry';
 import { parseLongXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
 import { type Command, Option } from 'commander';
@@ -83,7 +90,10 @@ async function rekey(name: string, options: Options): Promise<void> {
   // After the move, the preview reports what remains to do.
   const after = key !== undefined && isComplete(result) ? await fetchPreview(name, key, options) : undefined;
   if (options.json) return printJson({ ...result, Preview: preview, OldCopies: after?.OldCopies });
-  printLines([...rekeyLines(result), ...(preview && request.query.prefix === '' ? [terraformLine(preview)] : [])]);
+  printLines([
+    ...rekeyLines(result),
+    ...(preview && request.query.prefix === '' ? [terraformLine(preview)] : []),
+  ]);
   if (after) await narrowPolicy(after, options);
   if (after?.OldCopies) printLines(oldCopiesLines(after.OldCopies, request.bucket, options));
   else if (Rekeyed > 0)

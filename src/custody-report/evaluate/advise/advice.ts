@@ -93,7 +93,9 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
   // A seizure yields the seal and the stored credentials at once, so one step should remove both.
   const againstSeizure = isBySeizure(request) ? [{ ...withoutMove, above: 'not-known' } as const] : [];
   const attempts =
-    isYours || isSafe(level) ? [withoutMove] : [...againstSeizure, withoutMove, ...(await attemptsToMove(request))];
+    isYours || isSafe(level)
+      ? [withoutMove]
+      : [...againstSeizure, withoutMove, ...(await attemptsToMove(request))];
   const simulator = new Simulator(request);
   for (const { above, option, shortcut } of attempts) {
     const isAlreadyThere = option === 'own-server' && request.found.supposed?.isOnOwnServer;

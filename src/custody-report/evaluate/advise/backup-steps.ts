@@ -71,7 +71,8 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
     ...backups.filter(({ kind }) => kind !== 'repository'),
     ...holding.filter((each) => !hasRetention(each)),
   ];
-  const waiting = date === undefined ? undefined : { date, step: waitingStep(date, lastStored !== undefined) };
+  const waiting =
+    date === undefined ? undefined : { date, step: waitingStep(date, lastStored !== undefined) };
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA) ? [ERASE_REPLACED] : []),

@@ -59,7 +59,10 @@ async function findRemoteStores({ rows }: Sources, place: AccountRegion): Promis
   const clusters = await Array.fromAsync(scanAll(rows, clusterTable, prefix), ({ value }) => value);
   const stores = await Array.fromAsync(scanAll(rows, keyStoreTable, prefix), ({ value }) => value);
   return stores
-    .filter((store) => isConnected(store) && clusters.some(({ id, elsewhere }) => id === store.clusterId && elsewhere))
+    .filter(
+      (store) =>
+        isConnected(store) && clusters.some(({ id, elsewhere }) => id === store.clusterId && elsewhere),
+    )
     .sort((a, b) => b.created - a.created);
 }
 

@@ -110,7 +110,9 @@ export async function evaluateAnswer(
 ): Promise<{ readonly answer: EvaluatedAnswer; findProofs(): Promise<readonly AnnotatedProof[]> }> {
   const rated = await rateQuestion(sources, collector, names);
   const { context, evidence, candidates, actor, standing } = rated;
-  const concern = question ? { ...rated, ...candidates.levelRater.placeWorst(candidates.actors, question) } : rated;
+  const concern = question
+    ? { ...rated, ...candidates.levelRater.placeWorst(candidates.actors, question) }
+    : rated;
   const request = { ...(await createAdviceRequest(sources, collector, concern)), question };
   const { nextStep, advice, assumed } = await recommend(request, concern.actor, concern.standing);
   const calls = [...evidence.paths, ...(evidence.pathsInUse ?? [])];
@@ -143,7 +145,9 @@ export async function evaluatePaths(
 ): Promise<EvaluatedPaths> {
   const rated = await rateQuestion(sources, collector, names);
   const standing =
-    question === undefined ? rated.standing : rated.candidates.levelRater.placeWorst(rated.candidates.actors, question).standing;
+    question === undefined
+      ? rated.standing
+      : rated.candidates.levelRater.placeWorst(rated.candidates.actors, question).standing;
   const { evaluation, actor, cells, by: decidingQuestion } = standing;
   const cell = cells[decidingQuestion];
   return {

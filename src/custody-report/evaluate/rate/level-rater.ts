@@ -149,7 +149,10 @@ export class LevelRater {
   }
 
   /** Returns the actor with the most access, and its standing. `actors` MUST NOT be empty. */
-  placeWorst(actors: readonly Actor[], only?: Question): { readonly actor: Actor; readonly standing: Standing } {
+  placeWorst(
+    actors: readonly Actor[],
+    only?: Question,
+  ): { readonly actor: Actor; readonly standing: Standing } {
     return actors
       .map((actor) => ({ actor, standing: this.place(actor, only) }))
       .reduce((a, b) => (compareLevels(b.standing.level, a.standing.level) < 0 ? b : a));

@@ -126,12 +126,18 @@ export class Losses {
     const named = remedies.filter(({ keyStatements }) => keyStatements.length > 0);
     if (to === undefined || named.length === 0) return [];
     const Before = to.gate.policy ?? '';
-    const After = addStatements(Before, named.flatMap(({ keyStatements }) => keyStatements));
+    const After = addStatements(
+      Before,
+      named.flatMap(({ keyStatements }) => keyStatements),
+    );
     return [{ Kind: 'key', Target: to.arn, Before, After, Gains: named.map(({ principal }) => principal) }];
   }
 
   /** Returns the change to this bucket policy, with the principals that it lets upload under the new key. */
-  async #bucketPolicyChange(After: string | undefined, nodes: readonly PrincipalNode[]): Promise<readonly PolicyChange[]> {
+  async #bucketPolicyChange(
+    After: string | undefined,
+    nodes: readonly PrincipalNode[],
+  ): Promise<readonly PolicyChange[]> {
     const { scope, bucket, to } = this.#move;
     if (!After || to === undefined) return [];
     const Gains: string[] = [];

@@ -17,7 +17,8 @@ import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateActor, rateParty } from '../rate/rating.ts';
 
-const IN_DATABASE = 'The database still has the old data keys, which the old key decrypts. Writes wait while they are erased.';
+const IN_DATABASE =
+  'The database still has the old data keys, which the old key decrypts. Writes wait while they are erased.';
 
 /** Returns undefined if no copy under an earlier key remains. Rejects with SubjectError or TooManyWays. */
 export async function findOldCopies(
@@ -67,7 +68,11 @@ function describeBackups(
   return [...new Set(sentences)];
 }
 
-function betterAnswers({ subject }: FoundSubject, now: Collected, later: Collected): readonly ChangedAnswer[] {
+function betterAnswers(
+  { subject }: FoundSubject,
+  now: Collected,
+  later: Collected,
+): readonly ChangedAnswer[] {
   const [before, after] = [new LevelRater(now, subject), new LevelRater(later, subject)];
   return mainParties(before.evaluation).flatMap((actor) => {
     const from = rateParty(before, actor, true);

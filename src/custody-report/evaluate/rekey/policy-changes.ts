@@ -15,7 +15,10 @@ export interface IamEdits {
  * Returns the changes to IAM policies. A managed policy, or the policy of a group, gives the new key to all
  * principals that have it, also to those that do not use the bucket.
  */
-export function iamChanges(edits: readonly IamEdits[], nodes: readonly PrincipalNode[]): readonly PolicyChange[] {
+export function iamChanges(
+  edits: readonly IamEdits[],
+  nodes: readonly PrincipalNode[],
+): readonly PolicyChange[] {
   const attached = nodes.flatMap(({ name: principal, own }) =>
     [...(own?.identity ?? []), ...(own?.boundary ?? [])].map((policy) => ({ principal, policy })),
   );

@@ -8,7 +8,14 @@ import { isBucketName } from '@lockholm/base/aws/bucket-name';
 import { isUniqueId } from '@lockholm/base/aws/deleted-principals';
 import { SSE_S3 } from '@lockholm/base/aws/rekey';
 import type { PreviewRekeyRequest, PreviewRekeyResponse } from '@lockholm/base/aws/shapes/lockholm';
-import { type AccountId, assertDefined, keyArn, parseAccountId, parseKeyId, rootArn } from '@lockholm/base/ids';
+import {
+  type AccountId,
+  assertDefined,
+  keyArn,
+  parseAccountId,
+  parseKeyId,
+  rootArn,
+} from '@lockholm/base/ids';
 import { TooManyWays } from '@lockholm/custody-rules/evaluate-facts';
 import { ANYBODY, bucketName, customerKeysName } from '@lockholm/custody-rules/names';
 import { SubjectError } from '@lockholm/custody-rules/subject-name';
@@ -79,7 +86,9 @@ export async function previewRekey(
   const scope = { bucket, prefix, isExact, affectsWriters: prefix === '' || uploads.length > 0 };
   const key = KeyId === SSE_S3 ? undefined : await findKey(rows, bucket, KeyId);
   const to = key && (await newKeyOf(rows, show, key, KeyId));
-  const old = (await oldKeysOf(rows, scope)).filter(({ name }) => (name && keyArn(name, name.id)) !== to?.arn);
+  const old = (await oldKeysOf(rows, scope)).filter(
+    ({ name }) => (name && keyArn(name, name.id)) !== to?.arn,
+  );
   if (old.length > MAX_OLD_KEYS)
     throw new SubjectError(`the objects are under more than ${MAX_OLD_KEYS} keys: move a folder at a time`);
   const move: Move = {
@@ -95,7 +104,8 @@ export async function previewRekey(
   const check = new Losses(move);
   const { losses, gains, changes } = await check.find(principals);
   // Once all objects have moved, only the bucket's history has the old keys.
-  const moved = old.length > 0 ? undefined : await findWithHistory(sources, bucketName(bucket.id)).catch(ignoreUnknown);
+  const moved =
+    old.length > 0 ? undefined : await findWithHistory(sources, bucketName(bucket.id)).catch(ignoreUnknown);
   const replaced = moved ? await earlierKeysOf(rows, show, moved, key) : move.from;
   const later = await check.narrowBucketPolicy(replaced, principals);
   return {

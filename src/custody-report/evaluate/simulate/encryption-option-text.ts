@@ -159,7 +159,10 @@ function allowListStep({ needsOperator, isReachable, hasSignIn }: Audience): str
 
 /** Returns the steps that give the HSM machine an administrator's profile, PROFILE. */
 function signInSteps({ account, needsOperator, hasSignIn }: Audience): readonly string[] {
-  if (hasSignIn) return ['On that machine, sign in as an administrator, whose profile is PROFILE: lockholm login SERVER_URL'];
+  if (hasSignIn)
+    return [
+      'On that machine, sign in as an administrator, whose profile is PROFILE: lockholm login SERVER_URL',
+    ];
   if (needsOperator)
     return ['Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.'];
   return [

@@ -187,8 +187,19 @@ export function newMaterial(account: AccountId, now: number, clusterId?: NewClus
 }
 
 /** Returns key material that is generated now in a real key store, and so shares the history of its HSMs. */
-export function newMaterialIn({ account, region, clusterId, id }: KeyStoreRecord, now: number): MaterialHistory {
-  const inHsm = { account, region, clusterId, storeId: id, lineage: NEW_MATERIAL, made: now, erased: undefined };
+export function newMaterialIn(
+  { account, region, clusterId, id }: KeyStoreRecord,
+  now: number,
+): MaterialHistory {
+  const inHsm = {
+    account,
+    region,
+    clusterId,
+    storeId: id,
+    lineage: NEW_MATERIAL,
+    made: now,
+    erased: undefined,
+  };
   return { ...newMaterial(account, now), backend: 'hsm', storagePeriods: [], inHsm };
 }
 

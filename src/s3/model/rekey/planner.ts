@@ -110,7 +110,8 @@ export class Planner {
    */
   async #destinationOf({ key, wrap, head }: Candidate): Promise<Destination> {
     const { bucket, keyId = wrap.by === 'kms' ? wrap.keyArn : undefined, call, s3 } = this.#rekey;
-    if (keyId === undefined || keyId === SSE_S3) return { encryption: { algorithm: 'AES256' }, material: undefined };
+    if (keyId === undefined || keyId === SSE_S3)
+      return { encryption: { algorithm: 'AES256' }, material: undefined };
     const bucketKey = wrap.by === 'kms' ? wrap.of === 'bucket' : bucket.value.encryption.bucketKey === true;
     const arn = bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key);
     const material =

@@ -50,7 +50,10 @@ export type AccessLoss = ValueOf<typeof accessLoss>;
 const policyChange = structure(
   {
     Kind: doc(oneOf('key', 'bucket', 'managed', 'user', 'group', 'role'), 'What has the policy.'),
-    Target: doc(text, 'The ARN of the key or managed policy, or the name of the bucket, user, group or role.'),
+    Target: doc(
+      text,
+      'The ARN of the key or managed policy, or the name of the bucket, user, group or role.',
+    ),
     PolicyName: doc(text, 'The name of an inline policy.'),
     Before: doc(text, 'The policy as it is now. Absent for a new policy.'),
     After: doc(text, 'The proposed policy.'),
@@ -119,7 +122,10 @@ export const keyDependentOperations = declareOperations({
         Unchecked: doc(listOf(text), 'What could not be compared.'),
         Changes: doc(listOf(policyChange), 'The changes before the move that keep the access of principals.'),
         Steps: doc(listOf(text), 'The commands that make Changes.'),
-        LaterChanges: doc(listOf(policyChange), 'The change that removes the old key from the bucket policy.'),
+        LaterChanges: doc(
+          listOf(policyChange),
+          'The change that removes the old key from the bucket policy.',
+        ),
         LaterSteps: doc(listOf(text), 'The commands that make LaterChanges.'),
         OldCopies: doc(oldCopies, 'Present if all objects have moved, but copies under earlier keys remain.'),
       },
