@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
+import { parseStep } from '../../src/base/text/next-step.ts';
 import { knownBackups } from '../../src/custody-report/sources/machines/machine.ts';
 import type { KnownBackup } from '../../src/custody-report/sources/sources.ts';
 import { recount } from '../../src/platform/database/recount.ts';
@@ -93,6 +94,26 @@ test('a repository in a bucket is never called overdue, and one that is no longe
     (await reporterOf(kms, { backups: [backup] }).ask('operator', KeyId)).steps.join('\n');
   assert.match(await stepsWith({ ...repository, days: 7, where: 'bucket' }), /^Wait until.*may keep/s);
   assert.match(await stepsWith(repository), /^lockholm backup create.*\nlockholm backup delete \S+ --yes$/);
+});
+
+test('with a repository in a bucket, the advice promises no answer that the report would never give', async () => {
+  await storeObject({ earlier: [] });
+  const repository = backupAt(kms.clock.time, { kind: 'repository', days: 7, completed: undefined });
+  const askWith = (backup: KnownBackup) => reporterOf(kms, { backups: [backup] }).ask('operator', 's3://old', 'M');
+  const [inFolder, inBucket] = [await askWith(repository), await askWith({ ...repository, where: 'bucket' })];
+  assert.deepEqual([inFolder.option, inFolder.after?.level], ['own-hsms', 'no']);
+  assert.deepEqual([inBucket.option, inBucket.after], ['own-hsms', undefined]);
+});
+
+test('with single sign-on, the way to your own HSMs needs no access key and no aws command', async () => {
+  await storeObject({ earlier: [] });
+  const signIn = { signIn: 'https://id.example.com', signInClient: 'lockholm', signInClaim: 'groups' };
+  const reporter = reporterOf(kms, { machine: { signIn, signInAccount: ACCOUNT } });
+  const { steps } = await reporter.ask('operator', 's3://old', 'M');
+  assert.deepEqual(
+    steps.flatMap((step) => parseStep(step).command.split(' ', 3).slice(1).join(' ') || []),
+    ['admin set', 'login SERVER_URL', 'init --as', 'key-store create', 'key create', 'key rekey', 'admin storage'],
+  );
 });
 
 test('only the repository that the server writes to has a retention', async () => {

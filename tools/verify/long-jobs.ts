@@ -42,6 +42,7 @@ const LONG_FILES = [
   'test/console/outside-services.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/custody-aws/moto.system.test.ts',
+  'test/custody-report/own-hsms-steps.system.test.ts',
   'test/custody-report/premises.system.test.ts',
   'test/custody-report/real-options-hosts.system.test.ts',
   'test/custody-report/remediations.system.test.ts',
