@@ -95,8 +95,10 @@ test('with a backup, the answer becomes "No" on the date that key rekey prints',
   assert.ok(waiting.steps[0]?.startsWith(`Wait until ${date}`), waiting.shown);
 
   // The retention counts from the next daily snapshot, so the server must run on that day too.
+  const snapshots = () => reader.type('echo repository/snapshots/*');
+  const before = await snapshots();
   await reader.restartAt(Date.now() + DAY_MS + 60_000);
-  console.log(await reader.type('sleep 5; lockholm backup list --json; ls -R repository | head -60; true'));
+  await waitFor('the next snapshot', async () => (await snapshots()) !== before);
   await reader.restartAt(Date.parse(date));
   await waitFor('the answer "No"', async () => (await reader.askAboutMaterial()).answer === 'No');
 });
