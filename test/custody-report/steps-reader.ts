@@ -121,6 +121,8 @@ class Reader {
     const clock = shiftedClock(join(this.#server.home, 'clock.cjs'), time - Date.now());
     Object.assign(this.#server.env, clock, { LOCKHOLM_ON_DEMAND_BACKUPS: '/' });
     await this.restart(this.#flags);
+    // After a jump of the clock, the server prunes nothing until the operator confirms the time.
+    await this.#server.run('lockholm admin clock acknowledge --yes');
   }
 
   /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
