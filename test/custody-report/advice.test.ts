@@ -99,7 +99,8 @@ test('a repository in a bucket is never called overdue, and one that is no longe
 test('with a repository in a bucket, the advice promises no answer that the report would never give', async () => {
   await storeObject({ earlier: [] });
   const repository = backupAt(kms.clock.time, { kind: 'repository', days: 7, completed: undefined });
-  const askWith = (backup: KnownBackup) => reporterOf(kms, { backups: [backup] }).ask('operator', 's3://old', 'M');
+  const askWith = (backup: KnownBackup) =>
+    reporterOf(kms, { backups: [backup] }).ask('operator', 's3://old', 'M');
   const [inFolder, inBucket] = [await askWith(repository), await askWith({ ...repository, where: 'bucket' })];
   assert.deepEqual([inFolder.option, inFolder.after?.level], ['own-hsms', 'no']);
   assert.deepEqual([inBucket.option, inBucket.after], ['own-hsms', undefined]);
@@ -112,7 +113,15 @@ test('with single sign-on, the way to your own HSMs needs no access key and no a
   const { steps } = await reporter.ask('operator', 's3://old', 'M');
   assert.deepEqual(
     steps.flatMap((step) => parseStep(step).command.split(' ', 3).slice(1).join(' ') || []),
-    ['admin set', 'login SERVER_URL', 'init --as', 'key-store create', 'key create', 'key rekey', 'admin storage'],
+    [
+      'admin set',
+      'login SERVER_URL',
+      'init --as',
+      'key-store create',
+      'key create',
+      'key rekey',
+      'admin storage',
+    ],
   );
 });
 
