@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SECRETS_TAG } from '../../src/base/aws/secrets-tag.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
-import { waitFor } from '../support/polling.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { PUBLIC, startReader } from './steps-reader.ts';
 import { canCreateMachines } from './two-machines.ts';
@@ -100,5 +100,8 @@ test('with a backup, the answer becomes "No" on the date that key rekey prints',
   await reader.restartAt(Date.now() + DAY_MS + 60_000);
   await waitFor('the next snapshot', async () => (await snapshots()) !== before);
   await reader.restartAt(Date.parse(date));
-  await waitFor('the answer "No"', async () => (await reader.askAboutMaterial()).answer === 'No');
+  await waitForSuccess('the answer "No"', async () => {
+    const { answer, shown } = await reader.askAboutMaterial();
+    assert.equal(answer, 'No', shown);
+  }, { timeoutMs: 30_000 });
 });

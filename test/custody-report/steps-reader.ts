@@ -121,8 +121,10 @@ class Reader {
     const clock = shiftedClock(join(this.#server.home, 'clock.cjs'), time - Date.now());
     Object.assign(this.#server.env, clock, { LOCKHOLM_ON_DEMAND_BACKUPS: '/' });
     await this.restart(this.#flags);
-    // After a jump of the clock, the server prunes nothing until the operator confirms the time.
+    // After a jump of the clock, the server prunes nothing until the operator confirms the time. Another
+    // start then saves the wait for its next attempt.
     await this.#server.run('lockholm admin clock acknowledge --yes');
+    await this.restart(this.#flags);
   }
 
   /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
