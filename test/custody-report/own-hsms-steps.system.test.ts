@@ -70,7 +70,7 @@ test('a store whose secrets were on the server is not offered', options, async (
     aws cloudhsmv2 tag-resource --resource-id $cluster --tag-list Key=${SECRETS_TAG},Value=server; echo done`);
   await waitFor(
     'the backup to have the key',
-    async () => (await reader.askAboutMaterial('alias/NEW_KEY')).answer !== 'No',
+    async () => !/^No\b/.test((await reader.askAboutMaterial('alias/NEW_KEY')).answer ?? ''),
   );
   const later = await reader.askAboutMaterial();
   assert.match(later.steps[0] ?? '', /^On 10\.0\.0\.2, .*: lockholm key-store create /, later.shown);
@@ -102,6 +102,7 @@ test('with a backup, the answer becomes "No" on the date that key rekey prints',
   await reader.restartAt(Date.parse(date));
   await waitForSuccess('the answer "No"', async () => {
     const { answer, shown } = await reader.askAboutMaterial();
-    assert.equal(answer, 'No', shown);
-  }, { timeoutMs: 30_000 });
+    // The backup has the HSMs' keys, encrypted under the user's secrets.
+    assert.equal(answer, 'No, only through you', shown);
+  });
 });

@@ -23,7 +23,7 @@ import type { RemovedPermits } from '../../collect/access.ts';
 import { isPresent } from '../../collect/subjects.ts';
 import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Rating } from '../model/report.ts';
-import { ratingOf } from '../rate/rating.ts';
+import { ratingFor } from '../rate/rating.ts';
 import { ownServerSteps } from '../simulate/encryption-option-text.ts';
 import { cutPaths } from './cuts.ts';
 import type { Shortcut } from './existing-hsms.ts';
@@ -223,7 +223,9 @@ async function findSmallestPlan(
   const tryPlan = async (remediations: readonly Remediation[]): Promise<Plan | undefined> => {
     if (remediations.length === 0) return undefined;
     const standing = await simulator.standingAfter(remediations);
-    return compareLevels(standing.level, above) > 0 ? { remediations, after: ratingOf(standing) } : undefined;
+    return compareLevels(standing.level, above) > 0
+      ? { remediations, after: ratingFor(standing, simulator.question) }
+      : undefined;
   };
   let plan = await tryPlan(candidates);
   if (plan === undefined) return undefined;

@@ -43,6 +43,10 @@ export class Simulator {
     this.#collected = new Map([[collectionKey([]), request.collected]]);
   }
 
+  get question(): Question | undefined {
+    return this.#request.question;
+  }
+
   /** Returns the standing of the question's actor that has the most access after the remediations. */
   async standingAfter(remediations: readonly Remediation[]): Promise<Standing> {
     const rater = await this.raterAfter(remediations);

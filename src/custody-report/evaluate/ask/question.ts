@@ -32,7 +32,7 @@ import type { ReporterParts } from '../parts.ts';
 import { type FoundActors, findActors } from '../rate/find-actors.ts';
 import { LevelRater, type Standing } from '../rate/level-rater.ts';
 import { type Outcome, outcomeOf } from '../rate/outcome.ts';
-import { isThroughKeyHost, rateEverybody, ratingOf } from '../rate/rating.ts';
+import { isThroughKeyHost, rateEverybody, ratingFor } from '../rate/rating.ts';
 import { type Circumstances, circumstancesOf } from '../report/circumstances.ts';
 import { accountOfReader } from '../simulate/api-set-up.ts';
 import { audienceOf } from '../simulate/encryption-option-text.ts';
@@ -154,7 +154,7 @@ export async function evaluatePaths(
     ...rated.context,
     question: decidingQuestion,
     cell,
-    rating: ratingOf(standing),
+    rating: ratingFor(standing, question),
     isThroughKeyHost: isThroughKeyHost(standing),
     paths: explain(evaluation, actor, decidingQuestion, 'now'),
     fromNextStart: cell.fromNextStart && explain(evaluation, actor, decidingQuestion, 'nextStart'),

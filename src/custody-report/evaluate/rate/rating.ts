@@ -19,7 +19,7 @@ import {
   UNENCRYPTED,
 } from '@lockholm/custody-rules/names';
 import { capitalize, joinWords, namesOf, partyText } from '@lockholm/custody-rules/party-names';
-import { questions } from '@lockholm/custody-rules/questions';
+import { type Question, questions } from '@lockholm/custody-rules/questions';
 import { labelOfActor, memberName, roleOfActor } from '../model/actor-names.ts';
 import { groupOfActor, UNEXPECTED_SUPPLIERS } from '../model/groups.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
@@ -33,6 +33,17 @@ export const ratingOf = (standing: Standing): Rating => ({
   how: howText(standing),
   ...(isSafe(standing.level) && { limit: limitOf(groupOfActor(standing.evaluation, standing.actor)) }),
 });
+
+/**
+ * Returns the rating for one question. If only the owner could help the actor to the key material, the report's
+ * tables say "No" (`Rating.obtain`), and so does this answer. That is the usual case for on-premises HSMs,
+ * whose encrypted backup is on the server.
+ */
+export function ratingFor(standing: Standing, question: Question | undefined): Rating {
+  const rating = ratingOf(standing);
+  const needsYou = standing.level === 'only-through' && !standing.through && abilityOf(standing) === 'no';
+  return question === 'M' && needsYou ? { ...rating, answer: 'No, only through you' } : rating;
+}
 
 /** Returns an actor's rating, and separately whether it can obtain the key (M) and use the key (U). */
 export function rateActor(levelRater: LevelRater, actor: Actor): Rating {
