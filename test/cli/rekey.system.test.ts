@@ -94,7 +94,10 @@ test('every version moves in place, and no longer needs its old key', async () =
   assert.equal(await keyOf(Bucket, 'plain'), keyArn);
   assert.equal((await s3.headObject({ Bucket, Key: 'layers' })).ServerSideEncryption, 'aws:kms:dsse');
   assert.equal((await s3.putObject({ Bucket, Key: 'next', Body: 'text' })).SSEKMSKeyId, keyArn);
-  assert.match(await expectRekeyed(0, Bucket, '--key', keyArn), /newest material: 8\.\n$/);
+  assert.match(
+    await expectRekeyed(0, Bucket, '--key', keyArn),
+    /^Versions re-encrypted: 0\. Already under the newest material: 8\.\n/,
+  );
 });
 
 test('versions are evaluated by their material, also with bucket keys, under a lock and after a rewrap', async () => {

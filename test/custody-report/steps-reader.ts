@@ -165,7 +165,7 @@ class Reader {
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
     [
-      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
+      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk|The writes of all accounts wait)/,
       () => {},
     ],
     [

@@ -377,7 +377,7 @@ const moveToOwnServer = ({ found: { disk }, collected, audience }: Situation): r
   ...COPY_TO_OWN_SERVER,
   ...(disk?.kind === 'volume' ? [ENCRYPT_IN_GUEST] : []),
   DELETE_ORIGINAL,
-  ...(disk ? [DELETE_DISKS] : [DELETE_VERSIONS, eraseRows(audience)]),
+  ...(disk ? [DELETE_DISKS] : [DELETE_VERSIONS, ERASURE_PAUSES_WRITES, eraseRows(audience)]),
   ...backupSteps(collected).steps,
 ];
 
@@ -422,7 +422,7 @@ const impactOfMove = (id: MoveOption, { found, collected }: Situation): readonly
     ? ['The better answer is that of the new key, so ask about that key afterwards.']
     : []),
   ...(found.disk ? ['The earlier volumes and snapshots are deleted, also for those who share them.'] : []),
-  ...(found.disk ? [] : [ERASURE_PAUSES_WRITES]),
+  ...(found.disk || id === 'own-server' ? [] : [ERASURE_PAUSES_WRITES]),
   ...backupSteps(collected).impact,
 ];
 
