@@ -177,10 +177,6 @@ class Reader {
     [/^Make sure that it runs, and stop the server/, () => this.#stopServer()],
     [/^On the stopped server: (.*)/, (command) => this.#server.run(command)],
     [/^Start the server\.$/, () => this.restart(this.#flags)],
-    [
-      /hsm-allow-list\+=(\S+) --reload$/,
-      (address) => this.#server.run(`lockholm admin set hsm-allow-list=${address}; lockholm admin reload`),
-    ],
     [/^(?:Ask the operator to run|On the server): (.*)/, (command) => this.#server.run(command)],
     [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
     [/^Move the file hsms.join .*: (.*)/, (join) => this.#own.run(`mv ../first/hsms.join .; ${join}`)],
