@@ -193,15 +193,22 @@ test('the office keeps no credential but the host’s, which only reports', asyn
   assert.equal(accepted, `${metadata.targetPrefix}.ReportHsmMachine\n`);
 });
 
+/** Gives a command the server's clock, at which the server's renewed certificate is valid. */
+const SHIFTED = { env: { NODE_OPTIONS: '--require /usr/lib/clock.cjs' } };
+
 /** Restarts the server with its clock set to this time, in milliseconds since the epoch. */
 async function restartServerAt(time: number): Promise<void> {
   const script = join(network.folder, 'clock.cjs');
   shiftedClock(script, time - Date.now());
+  await server.run('cat > /usr/lib/clock.cjs', { input: readFileSync(script, 'utf8') });
+  // After a jump of the clock, the server prunes nothing until the operator confirms the time. The second
+  // restart saves the wait for its next attempt.
   await server.run(
-    `cat > /usr/lib/clock.cjs; mkdir -p /etc/systemd/system/lockholm.service.d
-    printf '%s\\n' '[Service]' 'Environment="NODE_OPTIONS=--require /usr/lib/clock.cjs"' > /etc/systemd/system/lockholm.service.d/clock.conf
-    systemctl daemon-reload; systemctl restart lockholm; lockholm admin wait`,
-    { input: readFileSync(script, 'utf8') },
+    `mkdir -p /etc/systemd/system/lockholm.service.d
+    printf '%s\\n' '[Service]' "Environment='NODE_OPTIONS=$NODE_OPTIONS'" > /etc/systemd/system/lockholm.service.d/clock.conf
+    systemctl daemon-reload; systemctl restart lockholm; lockholm admin wait
+    lockholm admin clock acknowledge --yes; systemctl restart lockholm; lockholm admin wait`,
+    SHIFTED,
   );
 }
 
@@ -209,9 +216,13 @@ test('on the date that key rekey printed, the answer for the bucket is No', asyn
   const [, date = ''] = /^On ([\d-]+) \(UTC\)/m.exec(closingText) ?? assert.fail(closingText);
   assert.match(await askMaterial('s3://payroll'), /material: Yes/);
   // The retention counts from the next daily snapshot, so the server must run on that day too.
+  const snapshots = 'find /mnt/backups -path "*/snapshots/*" -prune';
+  const before = await server.run(snapshots);
   await restartServerAt(Date.now() + DAY_MS + 60_000);
+  await server.waitFor(`[ "$(${snapshots})" != "$BEFORE" ]`, { env: { BEFORE: before.trim() } });
   await restartServerAt(Date.parse(date));
   await server.waitFor(
-    '{ lockholm custody ask provider s3://payroll --question material || true; } | grep "material: No"',
+    '{ lockholm custody ask provider s3://payroll --question material || true; } | grep "material: No,"',
+    SHIFTED,
   );
 });

@@ -5,6 +5,7 @@ import type { ChangedAnswer, OldCopies } from '@lockholm/base/aws/shapes/lockhol
 import { parseStep } from '@lockholm/base/text/next-step';
 import { abilityTexts } from '@lockholm/custody-rules/levels';
 import { commandLine, withTarget } from '../../client/command-line.ts';
+import { isFolderOfFlag } from '../../program/program.ts';
 import { printLines, printNotice } from '../../terminal/output.ts';
 import { offerChanges } from './rekey-policies.ts';
 import { isInteractive, type Options, type Preview } from './rekey-preview.ts';
@@ -37,10 +38,9 @@ export function terraformLine({ KeyArn }: Preview): string {
 export function oldCopiesLines(copies: OldCopies, bucket: string, options: Options): readonly string[] {
   const { Exposures, Steps, Better } = copies;
   const ask = commandLine(options, 'custody', 'ask', 'provider', `s3://${bucket}`, '--question', 'material');
-  // The operator's commands need the data folder at most, and never the caller's profile.
-  const steps = Steps.map((step) =>
-    parseStep(step).instruction ? step : withTarget(step, { data: options.data }),
-  );
+  // A data folder that the command has only found may be that of an HSM host, and not the server's.
+  const server = isFolderOfFlag(options.data) ? { data: options.data } : {};
+  const steps = Steps.map((step) => (parseStep(step).instruction ? step : withTarget(step, server)));
   return [
     '',
     'What still exposes the data:',
