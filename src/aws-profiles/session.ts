@@ -36,7 +36,7 @@ export interface SessionProviders {
   openWithSdk(source: SdkSource): Promise<Session>;
 }
 
-const RENEW_BEFORE_MS = 300_000;
+export const RENEW_BEFORE_MS = 300_000;
 
 /**
  * Returns a function that gives the current session, and calls `open` if there is none or it is about to

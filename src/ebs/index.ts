@@ -115,7 +115,7 @@ export {
   registeredVolumeHosts,
   replaceHost,
 } from './model/host-record.ts';
-export { holdersOf, suspendedHoldersOf, untiedHoldersOf } from './model/key-holders.ts';
+export { holdersOf, untiedHoldersOf, type WaitingHolder, waitingHoldersOf } from './model/key-holders.ts';
 export { recordRead, UNKNOWN_POOL } from './model/provenance.ts';
 export {
   backedUpPoolTable,

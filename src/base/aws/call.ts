@@ -141,8 +141,6 @@ export interface SessionClaims {
    * person who created that key has been removed: each session from such a key counts as a new sign-in.
    */
   readonly signInEnds?: number;
-  /** The id of the long-term access key with which this chain of sessions began, if any. */
-  readonly originKey?: string;
   /**
    * For a role's session, the principals that led to it, in order: the unique ids of users and roles, the id
    * of an account for its root user, or the ARN of an identity provider (platform/auth/session-origin.ts).

@@ -66,6 +66,8 @@ export interface Profile {
    * them only shortly before they expire. Rejects with a Failure.
    */
   readonly renew?: (() => Promise<AwsCredentials>) | undefined;
+  /** Where the credentials come from. It is set together with `renew`. */
+  readonly source?: CredentialSource;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
   /** The file that `ca` comes from. */
@@ -141,6 +143,22 @@ export async function loadProfile(
   } catch (error) {
     throw error instanceof ProfileError ? new Failure(error.message) : error;
   }
+}
+
+/**
+ * Reads a profile's credentials again, for the server that it named when it was loaded. Temporary credentials
+ * are cached for each `env`, so a new copy of the environment obtains new ones. Rejects with a
+ * ProfileError or a Failure.
+ */
+export async function reloadCredentials(
+  { endpoint, region, ca }: StsServer,
+  options: ProfileOptions,
+  env: Environment,
+): Promise<AwsCredentials> {
+  const profile = await selectProfile(options, env);
+  const isNamed = isSameServer(options.endpointUrl || profile.endpointOf(MAIN_SERVICE), endpoint.href);
+  const source = await requireSource(profile, options, !isNamed);
+  return (await openCredentials(profile, source, env, { endpoint, region, ca })).credentials;
 }
 
 function requireEndpoint(url: string | undefined, { ignoresEndpoints }: ResolvedProfile): URL {
@@ -334,7 +352,7 @@ export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECO
 async function requireSource(
   profile: ResolvedProfile,
   { profile: named, data }: ProfileOptions,
-  isEndpointFromDataFolder: boolean,
+  isUnnamedEndpoint: boolean,
 ): Promise<CredentialSource> {
   const source = profile.findSource();
   if (source === undefined && named !== undefined) throw noCredentials(profile.profiles, named);
@@ -343,7 +361,7 @@ async function requireSource(
       `No credentials were found in your AWS files${isNamedFolder(data, profile.env) ? ` or in ${data}` : ''}. Name a profile with --profile, or a data folder with --data.\n` +
         `If lockholm init set up the server, its recovery folder has the credentials of account ${FIRST_ACCOUNT}: ${USE_RECOVERY_CREDENTIALS}`,
     );
-  if (isEndpointFromDataFolder && firstSourceOf(source).kind === 'web-identity')
+  if (isUnnamedEndpoint && firstSourceOf(source).kind === 'web-identity')
     throw new Failure(
       'A web identity token goes only to a server that you name. Set endpoint_url in the profile, or use --endpoint-url.',
     );
@@ -361,7 +379,7 @@ async function openCredentials(
   source: CredentialSource,
   env: Environment,
   server: StsServer,
-): Promise<Pick<Profile, 'credentials' | 'renew'>> {
+): Promise<Pick<Profile, 'credentials' | 'renew' | 'source'>> {
   if ('credentials' in source) return { credentials: source.credentials };
   const { renewingCredentials } = await import('./profile-credentials.ts');
   const renew = renewals
@@ -369,5 +387,5 @@ async function openCredentials(
     .getOrInsertComputed(JSON.stringify([server, profile.profiles.files, source]), () =>
       renewingCredentials(profile, source, server),
     );
-  return { credentials: await renew(), renew };
+  return { credentials: await renew(), renew, source };
 }

@@ -83,12 +83,14 @@ export async function whoCan(
   const entries = paths.map(([principal, path]) => entryOf(principal, path, action, gate));
   const Access = ownerOf ? withinLimit(entries, gate.account) : entries;
   const unexamined = new Set(paths.flatMap(([, path]) => path.flatMap((step) => step.unexamined ?? [])));
+  const WaitingKeys = gate.waiting?.map(({ arn, canResume }) => ({ Principal: arn, CanResume: canResume }));
   return {
     Arn: gate.arn,
     Account: gate.account,
     Access,
     IsTruncated: isStopped || Access.length < entries.length || unexamined.size > 0,
     ...(unexamined.size > 0 && { UnexaminedAccounts: [...unexamined] }),
+    ...(WaitingKeys?.length && { WaitingKeys }),
   };
 }
 

@@ -3,8 +3,8 @@
  * every few seconds (holder-schedule.ts), because access depends on too much to watch: policies, groups, tags,
  * access keys, KMS grants and the time.
  *
- * A key stops only when two checks in a row agree. That gives `lockholm volume connect` the time to switch to
- * a new access key, even if a script deletes the old one at once. A check that fails changes nothing.
+ * A key stops only when two checks in a row agree, so that replacing a policy by deleting it first usually
+ * closes no connection. A check that fails changes nothing.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -33,6 +33,7 @@ import { arnOf, findVolume } from '../resources.ts';
 import type { ResourceRef } from './cleanup.ts';
 
 type Outcome = Lapse['outcome'] | 'resumed';
+type Decision = Partial<Omit<Lapse, 'outcome'>> & { readonly outcome: Outcome };
 /** The lapses that one check has found, by the key's identity. */
 type Findings = Map<string, Lapse['outcome']>;
 
@@ -89,13 +90,15 @@ export class HolderChecks {
     const identity = identityOf(attachment, key.number);
     const wasSuspended = isSuspended(attachment, key.number);
     if (lapse === undefined) {
-      if (wasSuspended) await this.#apply(volume, attachment, key, 'resumed');
+      // An ended credential can return, through an init file or a clock that is set back. Its key does not.
+      if (wasSuspended && !key.cannotResume)
+        await this.#apply(volume, attachment, key, { outcome: 'resumed' });
       return;
     }
-    const { outcome, reason } = lapse;
+    const { outcome, cannotResume } = lapse;
     found.set(identity, outcome);
-    if (this.#earlier.get(identity) === outcome && (outcome === 'revoked' || !wasSuspended))
-      await this.#apply(volume, attachment, key, outcome, reason);
+    const isNew = outcome === 'revoked' || !wasSuspended || (cannotResume && !key.cannotResume);
+    if (isNew && this.#earlier.get(identity) === outcome) await this.#apply(volume, attachment, key, lapse);
   }
 
   /**
@@ -114,15 +117,17 @@ export class HolderChecks {
     return identified;
   }
 
-  #apply(volume: VolumeRecord, checked: Attachment, key: ConnectionKey, outcome: Outcome, reason?: string) {
+  #apply(volume: VolumeRecord, checked: Attachment, key: ConnectionKey, decision: Decision) {
+    const { outcome, reason, cannotResume } = decision;
     const { events } = this.#ec2;
     const { number, holder, request } = key;
     return this.#ifUnchanged(volume, checked, key, (stored, current) => {
       const event = events.begin();
+      const marked = cannotResume ? withKey(current, { ...key, cannotResume }) : current;
       const attachment =
         outcome === 'revoked'
           ? withKeysRevoked(current, [number])
-          : withSuspension(current, number, outcome === 'suspended', event.time);
+          : withSuspension(marked, number, outcome === 'suspended', event.time);
       return events.commit(volumeTable.update(stored, { ...stored.value, attachment }), {
         ...event,
         account: volume.account,

@@ -8,7 +8,6 @@
  */
 
 import { deriveBlocks } from '@lockholm/base/crypto/kdf';
-import { lacksOrigin } from '@lockholm/platform/auth/session-origin';
 import type { Attachment, ConnectionKey, KeyHolder } from './rows.ts';
 
 /** Numbers start beyond the positions in `keyHolders`. */
@@ -60,22 +59,38 @@ export function holdersOf(attachment: Attachment | undefined): readonly KeyHolde
   );
 }
 
-/** Returns the principals of the keys that the volume host refuses until their access is restored. */
-export const suspendedHoldersOf = (attachment: Attachment | undefined): readonly KeyHolder[] =>
-  attachment ? distinctPrincipals(validKeys(attachment).filter((key) => isStopped(attachment, key))) : [];
+/** A principal of a key that the volume host refuses. */
+export interface WaitingHolder extends KeyHolder {
+  /** Whether the key works again if the holder's access is restored. Otherwise its credential has ended. */
+  readonly canResume: boolean;
+}
 
-function isUntied({ number, request }: ConnectionKey): boolean {
-  const session = request?.caller.session;
-  return number < FIRST_KEY_NUMBER || (session !== undefined && lacksOrigin(session));
+/** Returns the principals of the suspended keys, except for ended keys that were replaced. */
+export function waitingHoldersOf(attachment: Attachment | undefined): readonly WaitingHolder[] {
+  const stopped = attachment ? validKeys(attachment).filter((key) => isStopped(attachment, key)) : [];
+  const holders = (canResume: boolean, keys: readonly ConnectionKey[]) =>
+    distinctPrincipals(keys).map((holder) => ({ ...holder, canResume }));
+  return [
+    ...holders(
+      true,
+      stopped.filter((key) => !key.cannotResume),
+    ),
+    ...holders(
+      false,
+      stopped.filter((key) => key.cannotResume && !key.isReplaced),
+    ),
+  ];
 }
 
 /**
- * Returns the holders of working keys that 0.9.0 or one of its sessions obtained. The server does not know
- * which access keys and users are behind them, so removing one of those does not end the key.
+ * Returns the holders of working keys that 0.9.0 issued. The server does not know which credentials are
+ * behind them, so the end of one of those does not stop the key.
  */
 export const untiedHoldersOf = (attachment: Attachment | undefined): readonly KeyHolder[] =>
   attachment
-    ? distinctPrincipals(validKeys(attachment).filter((key) => isUntied(key) && !isStopped(attachment, key)))
+    ? distinctPrincipals(
+        validKeys(attachment).filter((key) => key.number < FIRST_KEY_NUMBER && !isStopped(attachment, key)),
+      )
     : [];
 
 /** Adds a key, or replaces the record of the key with the same number. */

@@ -87,6 +87,8 @@ export interface ConnectionKey {
   readonly request?: StoredRequest;
   /** Set once the client has asked for another key in its place. */
   readonly isReplaced?: true;
+  /** Set when the key is suspended because its credential has expired, was revoked or was deleted. */
+  readonly cannotResume?: true;
 }
 
 export interface Attachment {

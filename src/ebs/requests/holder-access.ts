@@ -38,7 +38,7 @@ export async function findLapse(
   { request, holder }: ConnectionKey,
 ): Promise<Lapse | undefined> {
   if (request === undefined) return findLapseWithoutRequest(ec2, volume, holder.id);
-  const caller = await authenticateAgain(ec2.rows, ec2.permissions, request, ec2.clock.now());
+  const caller = await authenticateAgain(ec2, request, ec2.clock.now());
   return 'outcome' in caller ? caller : findRefusal(ec2, volume, request, caller);
 }
 

@@ -67,11 +67,6 @@ export class Attachments {
     return this.#endProofs.get(identity);
   }
 
-  listConnected(attachment: string): readonly string[] {
-    const holders = this.#current.get(attachment)?.connections.values() ?? [];
-    return [...new Set(holders)].map(({ identity }) => identity);
-  }
-
   async attach({ id, attachment, key, holders, writer }: VolumeRequest<'attach'>): Promise<void> {
     // The image is released on return, unless a new attachment takes it over.
     using unlessKept = new DisposableStack();

@@ -28,7 +28,6 @@ type ImageHandlers = Omit<
   | 'disconnect'
   | 'revoke'
   | 'suspend'
-  | 'listConnected'
   | 'status'
   | 'identify'
   | 'measureDisks'

@@ -115,7 +115,6 @@ function hostRoutes(
       attachments.suspend(request);
       return {};
     },
-    listConnected: ({ attachment }) => ({ identities: attachments.listConnected(attachment) }),
     detach({ attachment }) {
       attachments.detach(attachment);
       collectKeysSoon();

@@ -50,5 +50,5 @@ export const VOLUME_HOST: HostKind = {
   command: 'volume-host',
   noun: 'volume',
   mark: 'volumes/host.id',
-  version: 5,
+  version: 6,
 };

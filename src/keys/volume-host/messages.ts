@@ -220,8 +220,6 @@ export const toVolumeHost = {
    * lasts until the attachment ends or the host restarts.
    */
   suspend: define(28, struct({ attachment: id, version: u64, identities: list(id) }), empty),
-  /** Lists the holders of an attachment that have a connection. */
-  listConnected: define(29, struct({ attachment: id }), struct({ identities: list(id) })),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -1,7 +1,4 @@
 import { count, structure } from '@lockholm/base/aws/operator-shapes';
-import { assertDefined } from '@lockholm/base/ids';
-import { recordSessionRevocation } from '@lockholm/platform/auth/lasting-access';
-import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { Domain } from '../domain-keys/domain.ts';
 
@@ -10,7 +7,7 @@ import type { Domain } from '../domain-keys/domain.ts';
  * returns, the change is durable and in force. The connection keys that sessions have obtained for volumes
  * stop within a minute.
  */
-export const revokeSessions = ({ domain, rows }: { readonly domain: Domain; readonly rows: Rows }) =>
+export const revokeSessions = ({ domain }: { readonly domain: Domain }) =>
   operatorOperation({
     name: 'RevokeSessions',
     input: structure({}),
@@ -21,8 +18,7 @@ export const revokeSessions = ({ domain, rows }: { readonly domain: Domain; read
     readOnly: false,
     audit: [],
     async run(_, call) {
-      const { epoch, sessionKeys } = await domain.revokeSessions();
-      await recordSessionRevocation(rows, assertDefined(sessionKeys[0], 'session key').id);
+      const { epoch } = await domain.revokeSessions();
       call.record.additionalEventData = { epoch };
       return { Epoch: epoch };
     },

@@ -193,7 +193,6 @@ test('a suspension outlasts a late attach and a late list, and ends with a newer
   const suspend = (version: number, ...identities: string[]) =>
     client.call('suspend', { attachment: identity, version, identities });
   using open = await NbdClient.open(volume);
-  assert.deepEqual((await client.call('listConnected', { attachment: identity })).identities, [identity]);
   await suspend(2, identity);
   await open.closed;
   await suspend(1);

@@ -13,6 +13,7 @@ import { printJson } from '../../terminal/output.ts';
 import {
   type Login,
   loginCommand,
+  REFUSED_VARIABLE,
   readLogin,
   type Server,
   saveLogin,
@@ -55,6 +56,7 @@ async function requireLogin(origin: string): Promise<Login> {
  * session is returned, so that not every call waits for another attempt.
  */
 function findUsable({ sessions, unavailable = 0 }: Login, role: string): Required<Session> | undefined {
+  if (process.env[REFUSED_VARIABLE]) return undefined;
   const isPausing = Math.abs(Date.now() - unavailable) < MINUTE_MS;
   const session = sessions[role];
   return session && session.expires - Date.now() > (isPausing ? 0 : RENEW_BEFORE_MS) ? session : undefined;

@@ -74,6 +74,12 @@ export interface Login {
 const pathOf = (origin: string, ending: string): string =>
   statePath('logins', `${hash('sha256', origin).slice(0, 32)}.${ending}`);
 
+/**
+ * A command sets this variable for its `credential_process` after the server has refused a session. The saved
+ * session is then renewed, although it has not expired.
+ */
+export const REFUSED_VARIABLE = 'LOCKHOLM_SESSION_REFUSED';
+
 /** Returns undefined if the user has never signed in to the server. */
 export const readLogin = (origin: string): Promise<Login | undefined> => readFileOf(pathOf(origin, 'json'));
 

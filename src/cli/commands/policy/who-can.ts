@@ -1,6 +1,6 @@
 /** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
 
-import { conditionsOf, howOf, truncationText } from '@lockholm/base/aws/access-entries';
+import { conditionsOf, howOf, truncationText, waitingKeyText } from '@lockholm/base/aws/access-entries';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { PERSON_HELP, parsePerson } from '@lockholm/custody-rules/person-name';
 import { SUBJECT_HELP } from '@lockholm/custody-rules/subject-name';
@@ -43,12 +43,14 @@ export function registerWhoCan(policy: Command): void {
       : await callOperator(data, 'ListAccess', { Action, Subject });
     const { Arn, IsTruncated, UnexaminedAccounts } = listed;
     const Access = await selectEntries(listed, data, who, isTenant);
+    const WaitingKeys = listed.WaitingKeys && (await entriesOfPerson(data, who, listed.WaitingKeys));
     if (json)
       printJson({
         Arn,
         Access: Access.map(({ Grant: _, ...entry }) => entry),
         IsTruncated,
         UnexaminedAccounts,
+        WaitingKeys,
       });
     else if (Access.length > 0)
       printTable(
@@ -59,6 +61,8 @@ export function registerWhoCan(policy: Command): void {
       print(
         `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${Arn}.`,
       );
+    if (!json)
+      for (const { Principal, CanResume } of WaitingKeys ?? []) print(waitingKeyText(Principal, CanResume));
     if (IsTruncated) throw new Failure(truncationText(listed));
   });
 }

@@ -7,15 +7,18 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { hardened } from '@lockholm/base/processes/hardening';
 import { relay } from '@lockholm/keys/volume-host/nbd/relay';
 import { type Command, InvalidArgumentError } from 'commander';
+import { loadProfile } from '../../client/api-profile.ts';
 import { chooseSocketPath, listenPrivately } from '../../client/local-socket.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { createPrivateFolder, statePath } from '../../installation/user-state.ts';
 import { Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { findPauseTime, pauseText } from './followed-profile.ts';
 import { Link, type LinkOptions, withoutBrackets } from './link.ts';
 
 const defineCommand = (volume: Command) =>
@@ -34,6 +37,13 @@ const defineCommand = (volume: Command) =>
   );
 
 type Options = OptionsOf<typeof defineCommand, keyof LinkOptions>;
+
+/** What the user learns once the socket is ready. */
+interface Started {
+  /** When the disk pauses, in milliseconds since the epoch, if the profile cannot renew its session. */
+  readonly pausesAt?: number | undefined;
+  readonly background?: { readonly ProcessId: number | undefined; readonly Log: string };
+}
 
 export function registerConnect(volume: Command): void {
   defineCommand(volume).action(async (id, options) => {
@@ -58,7 +68,9 @@ function parseAddress(text: string): NonNullable<LinkOptions['address']> {
 
 async function serve(id: string, path: string, options: Options): Promise<void> {
   const stop = new AbortController();
-  const link = await Link.open(id, options);
+  const profile = await loadProfile(options);
+  const started = { pausesAt: await findPauseTime(profile) };
+  const link = await Link.open(id, profile, options);
   const watching = link.watch(stop.signal);
   const clients = new Set<Socket>();
   const server = createServer((socket) => {
@@ -68,8 +80,8 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
   try {
     await listenPrivately(server, path);
     for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort());
-    if (process.send) process.send('ready');
-    else describe(id, path, options);
+    if (process.send) process.send(started);
+    else describe(id, path, options, started);
     await watching;
     if (stop.signal.aborted) return;
     if (clients.size > 0)
@@ -86,7 +98,7 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
  * Reruns the command as a detached process. Resolves once that process serves the socket, or rejects with its
  * error.
  */
-async function startInBackground(id: string) {
+async function startInBackground(id: string): Promise<Started> {
   const log = statePath(`${id}.log`);
   await createPrivateFolder(statePath());
   await using file = await open(log, 'a', 0o600);
@@ -96,18 +108,20 @@ async function startInBackground(id: string) {
     detached: true,
     stdio: ['ignore', 'ignore', file.fd, 'ipc'],
   });
-  const [outcome] = await Promise.race([once(child, 'message'), once(child, 'exit')]);
-  if (outcome !== 'ready')
+  const [started] = await Promise.race([once(child, 'message'), once(child, 'exit').then(() => [])]);
+  if (started === undefined)
     throw new Failure(`${(await readFile(log)).subarray(size)}`.replace(/^lockholm: /, '').trim());
   child.disconnect();
   child.unref();
-  return { ProcessId: child.pid, Log: log };
+  return { ...started, background: { ProcessId: child.pid, Log: log } };
 }
 
-function describe(id: string, path: string, { json }: Options, background?: { readonly Log: string }): void {
+function describe(id: string, path: string, { json }: Options, { pausesAt, background }: Started): void {
   const uri = `nbd+unix:///?socket=${path.split('/').map(encodeURIComponent).join('/')}`;
-  if (json) printJson({ VolumeId: id, Socket: path, Uri: uri, ...background });
+  const PausesAt = pausesAt && isoTime(pausesAt);
+  if (json) printJson({ VolumeId: id, Socket: path, Uri: uri, ...background, PausesAt });
   else print(instructions(id, uri, background?.Log));
+  if (pausesAt) printNotice(`${id} ${pauseText(pausesAt)}`);
 }
 
 function instructions(id: string, uri: string, log: string | undefined): string {

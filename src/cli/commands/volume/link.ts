@@ -3,6 +3,7 @@
  * with a pre-shared key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { AwsCredentials } from '@lockholm/base/aws/credentials';
 import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
 import { messageOf } from '@lockholm/base/errors';
 import { exponentialBackoff } from '@lockholm/base/scheduling/retry';
@@ -16,49 +17,45 @@ import {
   type OptionRequest,
 } from '@lockholm/keys/volume-host/nbd/dial';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
-import { loadProfile, type Profile, type ProfileOptions } from '../../client/api-profile.ts';
+import type { Profile, ProfileOptions } from '../../client/api-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
+import { expiryOf, FOLLOW_MS, FollowedProfile, isExpiring, pauseText } from './followed-profile.ts';
 
 export interface LinkOptions extends ProfileOptions {
   readonly address?: Pick<NbdTarget, 'host' | 'port'>;
 }
 
-/** A volume's address and connection key, with the id of the access key or session that obtained them. */
+/** A volume's address and connection key, with the credentials that obtained them. */
 interface Target extends NbdTarget {
-  readonly accessKeyId: string;
-  /** Whether that is a long-term access key from a file or the environment. */
-  readonly isStoredKey: boolean;
+  readonly credentials: AwsCredentials;
+}
+
+interface LinkParts {
+  readonly volumeId: string;
+  /** The account that has the volume. */
+  readonly account: string;
+  readonly profile: FollowedProfile;
+  readonly options: LinkOptions;
 }
 
 const pauseAfter = exponentialBackoff(100, 3000);
-/**
- * The pause before the profile is read again. The first MUST be well below the five seconds for which a
- * connection key outlives its access key (ebs/lifecycle/holder-checks.ts).
- */
-const profilePauseAfter = exponentialBackoff(1500, 30_000);
-/**
- * The shortest pause for other credentials. Each reading may run a `credential_process`, or yield a new
- * session that takes up one of the attachment's connection keys.
- */
-const RENEWAL_PAUSE_MS = 20_000;
-const ENDED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
+/** A call that a network outage has swallowed is given up after this time. */
+const CALL_MS = 15_000;
 
 /**
  * The connections to one attachment of a volume. It reconnects after server restarts and suspensions, follows
- * the profile to a new access key, and detects a detachment or a revocation.
+ * the profile to new credentials, and detects a detachment or a revocation.
  */
 export class Link {
-  readonly #volumeId: string;
-  readonly #options: LinkOptions;
+  readonly #parts: LinkParts;
   #target: Target;
   /** An idle connection, which closes when the key stops working or the server stops. */
   #sentinel: Channel;
   #lastNotice: string | undefined;
 
-  private constructor(volumeId: string, options: LinkOptions, target: Target, sentinel: Channel) {
-    this.#volumeId = volumeId;
-    this.#options = options;
+  private constructor(parts: LinkParts, target: Target, sentinel: Channel) {
+    this.#parts = parts;
     this.#target = target;
     this.#sentinel = sentinel;
   }
@@ -67,8 +64,10 @@ export class Link {
    * Connects. Rejects with a Failure if the volume is not attached, the caller may not use it, or it is
    * unreachable.
    */
-  static async open(volumeId: string, options: LinkOptions): Promise<Link> {
-    const { target } = await findTarget(await loadProfile(options), volumeId, options);
+  static async open(volumeId: string, first: Profile, options: LinkOptions): Promise<Link> {
+    const profile = new FollowedProfile(first, options);
+    const { target } = await findTarget(profile.with(first.credentials), volumeId, options);
+    const account = await new ApiClient(profile.with(first.credentials)).fetchAccountId();
     const sentinel = await dial(target, [nbdGoOption()]).catch((error: unknown) => {
       throw new Failure(
         `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
@@ -76,7 +75,7 @@ export class Link {
         error,
       );
     });
-    return new Link(volumeId, options, target, sentinel);
+    return new Link({ volumeId, account, profile, options }, target, sentinel);
   }
 
   /**
@@ -96,53 +95,53 @@ export class Link {
     signal.addEventListener('abort', () => this.#sentinel.socket.destroy());
     while (!signal.aborted) {
       const closed = new AbortController();
+      const { accessKeyId } = this.#target.credentials;
       void this.#sentinel.until(() => false).catch(() => closed.abort());
-      const hasSwitched = await this.#followProfile(closed.signal);
+      await this.#followProfile(closed.signal);
       this.#sentinel.socket.destroy();
-      if (!(await this.#reconnect(signal, hasSwitched))) break;
+      if (!(await this.#reconnect(signal, accessKeyId))) break;
     }
     this.#sentinel.socket.destroy();
   }
 
   /**
-   * Waits until the profile has another access key or session, and switches to a connection key of that. The
-   * old key would end with the old access key. Returns false if the connection closes first.
+   * Waits until the profile has another access key or session, and switches to a connection key of that
+   * before the old one is suspended. Returns earlier if the connection closes.
    */
-  async #followProfile(closed: AbortSignal): Promise<boolean> {
-    for (let refusals = 0; ; ) {
-      const pause = Math.max(
-        profilePauseAfter(refusals + 1),
-        this.#target.isStoredKey ? 0 : RENEWAL_PAUSE_MS,
-      );
-      await sleep(pause, undefined, { signal: closed }).catch(() => undefined);
-      if (closed.aborted) return false;
-      let profile: Profile | undefined;
+  async #followProfile(closed: AbortSignal): Promise<void> {
+    const held = this.#target.credentials;
+    for (;;) {
+      let notice: string | undefined;
       try {
-        profile = await unlessAborted(reloadProfile(this.#options), closed);
-        const isNew = profile.credentials.accessKeyId !== this.#target.accessKeyId;
-        if (isNew && this.#use(await unlessAborted(this.#findSuccessor(profile), closed))) return true;
-        refusals = isNew ? refusals + 1 : 0;
+        await sleep(FOLLOW_MS, undefined, { signal: closed });
+        const profile = await unlessAborted(this.#parts.profile.reload(), closed);
+        const isNew = profile.credentials.accessKeyId !== held.accessKeyId;
+        if (isNew && this.#use(await unlessAborted(this.#findSuccessor(profile), closed))) return;
       } catch (error) {
-        if (closed.aborted) return false;
-        // Retry quickly during an outage, because the old access key may be deleted right after it.
-        if (profile === undefined || (error instanceof ApiFailure && error.status < 500)) refusals += 1;
-        this.#notify(`stays connected with ${this.#target.accessKeyId}. ${reasonOf(error)}`);
+        if (closed.aborted) return;
+        notice = `stays connected with ${held.accessKeyId}. ${reasonOf(error)}`;
       }
+      if (isExpiring(held)) notice = `${pauseText(expiryOf(held))}${notice ? ` It ${notice}` : ''}`;
+      if (notice) this.#notify(notice);
     }
   }
 
-  /** Opens a new sentinel. Returns false if the key or the attachment has ended, or the signal aborts. */
-  async #reconnect(signal: AbortSignal, hasSwitched: boolean): Promise<boolean> {
+  /**
+   * Opens a new sentinel. Returns false if the key or the attachment has ended, or the signal aborts.
+   * `former` is the id of the access key or session of the last sentinel.
+   */
+  async #reconnect(signal: AbortSignal, former: string): Promise<boolean> {
     for await (const _ of attempts(signal)) {
       try {
-        // Try the known pre-shared key first, because it stays valid after the caller's session expires.
+        // Try the known pre-shared key first, because that needs neither the API nor the KMS key.
         const sentinel = await dial(this.#target, [nbdGoOption()]).catch(async () =>
           (await this.#refresh()) ? dial(this.#target, [nbdGoOption()]) : undefined,
         );
         if (sentinel === undefined) return false;
         this.#sentinel = sentinel;
         this.#lastNotice = undefined;
-        this.#notify(hasSwitched ? `now uses ${this.#target.accessKeyId}.` : 'is connected again.');
+        const { accessKeyId } = this.#target.credentials;
+        this.#notify(accessKeyId === former ? 'is connected again.' : `now uses ${accessKeyId}.`);
         return true;
       } catch (error) {
         this.#notify(`is not connected, so requests wait. ${reasonOf(error)}`);
@@ -154,22 +153,31 @@ export class Link {
   /** Updates the address and the key after a refused connection. Returns false if the key has ended. */
   async #refresh(): Promise<boolean> {
     if (await hasEnded(this.#target)) return false;
-    return this.#use(await this.#findSuccessor(await reloadProfile(this.#options)));
+    return this.#use(await this.#findSuccessor(await this.#parts.profile.reload()));
   }
 
   /**
    * Returns the target for the profile's credentials, or undefined if the present key has ended. The link
    * never continues after that, because another machine or a restore may have changed the volume in between.
    */
-  async #findSuccessor(profile: Profile): Promise<Target | undefined> {
+  #findSuccessor(profile: Profile): Promise<Target | undefined> {
+    const { volumeId, account, options } = this.#parts;
     const { identity } = this.#target;
-    try {
-      const { target, replaces } = await findTarget(profile, this.#volumeId, this.#options, identity);
-      return target.identity === identity || replaces === identity ? target : undefined;
-    } catch (error) {
-      if (error instanceof ApiFailure && ENDED.has(error.code)) return undefined;
-      throw error;
-    }
+    const finding = findTarget(profile, volumeId, options, identity).then(
+      ({ target, replaces }) => (target.identity === identity || replaces === identity ? target : undefined),
+      async (error: unknown) => {
+        if (!(error instanceof ApiFailure) || error.status >= 500) throw error;
+        const { code } = error;
+        this.#parts.profile.noteRefusal();
+        if (code === 'IncorrectState') return undefined;
+        if (code !== 'InvalidVolume.NotFound') throw error;
+        // No other account finds the volume, so only its own account can show that it was deleted.
+        const other = await new ApiClient(profile).fetchAccountId();
+        if (other === account) return undefined;
+        throw new Failure(`The profile is now for account ${other}, but the volume is in ${account}.`);
+      },
+    );
+    return unlessAborted(finding, AbortSignal.timeout(CALL_MS));
   }
 
   /** Makes new connections use this target, if there is one. Open connections last as long as their key. */
@@ -180,19 +188,9 @@ export class Link {
 
   /** Prints a notice about the volume, unless it repeats the last one. */
   #notify(text: string): void {
-    if (text !== this.#lastNotice) printNotice(`${this.#volumeId} ${text}`);
+    if (text !== this.#lastNotice) printNotice(`${this.#parts.volumeId} ${text}`);
     this.#lastNotice = text;
   }
-}
-
-/**
- * Loads the profile again, and runs a `credential_process` again if it has printed a long-term access key.
- */
-async function reloadProfile(options: LinkOptions): Promise<Profile> {
-  const profile = await loadProfile(options);
-  const isCachedForever = profile.renew !== undefined && profile.credentials.sessionToken === undefined;
-  // Credentials are cached for each environment, so a copy of it has none.
-  return isCachedForever ? loadProfile(options, { ...process.env }) : profile;
 }
 
 /** Fetches the volume's address and connection key. `replaces` is what the server has checked. */
@@ -210,8 +208,7 @@ async function findTarget(
     ...options.address,
     identity: reply.Identity,
     psk: Buffer.from(reply.PreSharedKey, 'hex'),
-    accessKeyId: api.accessKeyId,
-    isStoredKey: profile.renew === undefined && profile.credentials.sessionToken === undefined,
+    credentials: profile.credentials,
   };
   return { target, replaces: reply.Replaces };
 }

@@ -9,7 +9,7 @@ import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
 import { grantableOperations } from '@lockholm/base/aws/grant-operations';
 import type { KeyUsageType } from '@lockholm/base/aws/shapes/kms';
 import { type AccountId, HOME_REGION, rootArn } from '@lockholm/base/ids';
-import { type Disk, holdersOf, type KeyHolder } from '@lockholm/ebs';
+import { type Disk, holdersOf, type KeyHolder, type WaitingHolder, waitingHoldersOf } from '@lockholm/ebs';
 import { arnOf, fixedKeyValues, type GrantRecord, Grants, type KeyRecord } from '@lockholm/kms';
 import { userOrRoleArn } from '@lockholm/platform/auth/caller-sets';
 import type { Role, User } from '@lockholm/platform/auth/directory/entity';
@@ -42,6 +42,8 @@ export interface Gate {
    * server has checked it and has reached the volume host.
    */
   readonly holders?: readonly KeyHolder[];
+  /** The principals whose connection key is suspended. They have no access through it. */
+  readonly waiting?: readonly WaitingHolder[];
   /** The condition keys whose values the resource itself determines. */
   readonly keys?: FixedKeys;
   /** Whether only callers in the resource's own account can pass, regardless of the policy. */
@@ -264,7 +266,10 @@ export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, a
       ...indirectAttempts(attempts('resource')),
     ],
     policy: Statement.length > 0 ? JSON.stringify({ Version: '2012-10-17', Statement }) : undefined,
-    holders: action === undefined || isReading(action) ? holdersOf(attachment) : [],
+    ...((action === undefined || isReading(action)) && {
+      holders: holdersOf(attachment),
+      waiting: waitingHoldersOf(attachment),
+    }),
     admitsOwner: true,
   };
 }

@@ -1,7 +1,8 @@
+import { waitingKeyText } from '@lockholm/base/aws/access-entries';
 import { factsOfKind } from '@lockholm/custody-rules/facts';
 import { UNENCRYPTED } from '@lockholm/custody-rules/names';
 import { namesOf } from '@lockholm/custody-rules/party-names';
-import { type Disk, holdersOf, type KeyHolder, suspendedHoldersOf, untiedHoldersOf } from '@lockholm/ebs';
+import { type Disk, holdersOf, type KeyHolder, untiedHoldersOf, waitingHoldersOf } from '@lockholm/ebs';
 import type { Circumstances, FoundSubject } from '../../evaluate/results.ts';
 
 /**
@@ -51,20 +52,23 @@ export function diskNotes(
 function connectionKeyNotes({ attachment }: Disk): readonly string[] {
   const about = (holders: readonly KeyHolder[], text: (names: string) => string) =>
     holders.length > 0 ? [text(namesOf([...new Set(holders.map(({ arn }) => arn))]))] : [];
+  const waiting = waitingHoldersOf(attachment);
   return [
     ...about(
       holdersOf(attachment),
       (names) =>
-        `A connection key was given to ${names}. It stops within a minute after its holder loses access, if the server can reach its database and the volume host.`,
+        `A connection key was given to ${names}. It stops within a minute after its credential ends or its holder loses access, if the server can reach its database and the volume host.`,
     ),
     ...about(
       untiedHoldersOf(attachment),
       (names) =>
-        `A connection key of ${names}, or its session, is from before an upgrade, and may outlast the access key or user that obtained it. To end it, run lockholm volume revoke.`,
+        `A connection key of ${names} is from before an upgrade, and may outlast the access key or user that obtained it. To end it, run lockholm volume revoke.`,
     ),
-    ...about(
-      suspendedHoldersOf(attachment),
-      (names) => `A connection key of ${names} is suspended. It works again if that access is restored.`,
+    ...[true, false].flatMap((canResume) =>
+      about(
+        waiting.filter((holder) => holder.canResume === canResume),
+        (names) => waitingKeyText(names, canResume),
+      ),
     ),
   ];
 }

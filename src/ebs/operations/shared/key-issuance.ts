@@ -6,12 +6,11 @@ import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { principalArn } from '@lockholm/platform/auth/directory/principal-ids';
 import {
   authenticateAgain,
-  hasSessionExpired,
   type StoredRequest,
   toStoredRequest,
 } from '@lockholm/platform/auth/lasting-access';
 import { principalArnOf } from '@lockholm/platform/auth/principal-of';
-import { isEntityId, sourceIdOf } from '@lockholm/platform/auth/session-origin';
+import { assumersOf, sourceIdOf } from '@lockholm/platform/auth/session-origin';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
 import type { Ec2 } from '../../dependencies.ts';
 import { incorrectState } from '../../errors.ts';
@@ -67,14 +66,15 @@ export async function issueKey(
 }
 
 /** Returns the record for the caller's key. Rejects if the next check of the holders would end that key. */
-async function describeCaller({ rows, permissions }: Ec2, call: ServiceCall): Promise<KeyFacts> {
+async function describeCaller(ec2: Ec2, call: ServiceCall): Promise<KeyFacts> {
+  const { rows } = ec2;
   const { caller } = call;
   const request = await toStoredRequest(rows, call);
-  const standing = await authenticateAgain(rows, permissions, request, call.time);
+  const standing = await authenticateAgain(ec2, request, call.time);
   if ('outcome' in standing)
     throw accessDenied(`These credentials cannot hold the key of a volume, because ${standing.reason}.`);
   const directory = new Directory(rows);
-  const via = await Array.fromAsync((caller.session?.via ?? []).filter(isEntityId), async (id) => {
+  const via = await Array.fromAsync(assumersOf(caller), async (id) => {
     const arn = await principalArn(directory, id);
     const account = parseAccountId(accountInArn(arn));
     // The volume's owner must not learn the names of another account's users and roles.
@@ -95,6 +95,7 @@ const findOwnKey = (
   keys.find(
     (key) =>
       key.request !== undefined &&
+      !key.cannotResume &&
       key.holder.id === holder.id &&
       key.request.caller.accessKeyId === request.caller.accessKeyId,
   ) ??
@@ -108,30 +109,34 @@ const isOverLimit = (keys: readonly ConnectionKey[]): boolean =>
   keys.length > MAX_KEYS || Buffer.byteLength(JSON.stringify(keys)) > MAX_BYTES;
 
 /**
- * Revokes keys of expired sessions, which would otherwise accumulate: those that their clients have replaced,
- * and at the limit the oldest others too. A key that has a connection stays, and so does `inUse`. Rejects if
- * the attachment is still over its limit.
+ * At the limit, revokes the oldest keys that cannot resume. Rejects if that is not enough.
+ *
+ * A revocation ends the disk of a client that is waiting with that key, so keys that were replaced go first.
+ * `inUse` goes last, because its client names it again if the response to this call is lost.
  */
 async function withinLimit(
-  { volumeHost }: Ec2,
+  ec2: Ec2,
   attachment: Attachment,
   inUse: ConnectionKey | undefined,
   now: number,
 ): Promise<Attachment> {
-  const expired = validKeys(attachment).filter(
-    ({ number, request }) => number !== inUse?.number && request && hasSessionExpired(request, now),
-  );
-  const connected =
-    expired.length > 0
-      ? (await volumeHost.call('listConnected', { attachment: attachment.id })).identities
-      : [];
-  const unused = expired.filter(({ number }) => !connected.includes(identityOf(attachment, number)));
+  const rankOf = ({ number, isReplaced }: ConnectionKey): number =>
+    number === inUse?.number ? 2 : Number(!isReplaced);
   let result = attachment;
-  for (const key of unused.toSorted((a, b) => Number(b.isReplaced ?? false) - Number(a.isReplaced ?? false)))
-    if (key.isReplaced || isOverLimit(validKeys(result))) result = withKeysRevoked(result, [key.number]);
+  for (const key of validKeys(attachment).toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    if (!isOverLimit(validKeys(result))) return result;
+    if (await hasEndedCredential(ec2, key, now)) result = withKeysRevoked(result, [key.number]);
+  }
   if (!isOverLimit(validKeys(result))) return result;
   throw new ServiceError(
     'LimitExceededException',
     `This attachment has no room for another connection key: the limit is ${MAX_KEYS}. Revoke some with lockholm volume revoke.`,
   );
+}
+
+/** Checks the credential too, because the key's record changes only with the next checks of the holders. */
+async function hasEndedCredential(ec2: Ec2, key: ConnectionKey, now: number): Promise<boolean> {
+  if (key.cannotResume) return true;
+  const standing = key.request && (await authenticateAgain(ec2, key.request, now));
+  return standing !== undefined && 'outcome' in standing && standing.cannotResume === true;
 }

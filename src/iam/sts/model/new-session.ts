@@ -8,7 +8,7 @@ import { checkingPolicy } from '@lockholm/platform/auth/directory/errors';
 import { requireAttachablePolicy } from '@lockholm/platform/auth/directory/policy-reference';
 import { credentialOriginOf } from '@lockholm/platform/auth/people';
 import { encodeSession, MAX_TOKEN, newSession, padSession } from '@lockholm/platform/auth/session';
-import { originClaims } from '@lockholm/platform/auth/session-origin';
+import { originClaim } from '@lockholm/platform/auth/session-origin';
 import { checkNewPolicy, parsePolicy } from '@lockholm/policy/document';
 import { requireValidSids, requireValidTags } from '../../index.ts';
 import type { Sts } from '../dependencies.ts';
@@ -95,7 +95,7 @@ export async function createSession(
     {
       ...claims,
       ...credentialOriginOf(caller),
-      ...(await originClaims(rows, caller, claims)),
+      ...originClaim(caller, claims),
       ...ofPerson,
       key,
       issued,

@@ -18,6 +18,11 @@ const accessEntry = structure(
 );
 export type AccessEntry = ValueOf<typeof accessEntry>;
 
+const waitingKey = structure({
+  Principal: doc(text, 'The ARN of the holder, or of a user or role that obtained its session.'),
+  CanResume: doc(flag, 'Whether the key works again if that access is restored.'),
+});
+
 /** The operator's socket has this operation too. */
 export const listAccessShapes = {
   input: structure({
@@ -35,8 +40,12 @@ export const listAccessShapes = {
         'The accounts with more policies than the search can analyse. Their remaining users and roles are ' +
           'assumed to be allowed everything.',
       ),
+      WaitingKeys: doc(
+        listOf(waitingKey),
+        'For a volume, the principals whose connection keys are suspended. Such a key gives no access now.',
+      ),
     },
-    ['UnexaminedAccounts'],
+    ['UnexaminedAccounts', 'WaitingKeys'],
   ),
 };
 

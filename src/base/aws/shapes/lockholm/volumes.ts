@@ -30,7 +30,7 @@ export const volumeOperations = declareOperations({
         Identity: doc(connectionName, 'The user name for TLS. Each key has its own.'),
         PreSharedKey: doc(
           preSharedKey,
-          'In hexadecimal. It works while the caller has access, until it is revoked or the volume is detached.',
+          'In hexadecimal. It works while the caller’s credential does and has access, until it is revoked or the volume is detached.',
         ),
         Replaces: doc(connectionName, 'The value from the request, which confirms that it was checked.'),
       },
