@@ -19,7 +19,7 @@ import { capturedTimes } from './volumes/captures.ts';
 export type WatchedBackup = BackupParts &
   Pick<StartContext, 'settings' | 'live' | 'clock'> & {
     readonly volumeHost: VolumeClient;
-    readonly captures: Pick<Captures, 'check' | 'drop'>;
+    readonly captures: Pick<Captures, 'check' | 'drop' | 'listDamaged' | 'blocks' | 'walkBlocks'>;
   };
 
 interface BackupState {

@@ -8,6 +8,7 @@
 // For the scrub: intact copies of single items, and checks of the repository's own files.
 
 export type { BackupCopies, Finding, GoodCopies, RepairedFile, RequiredRow } from './copies/contract.ts';
+export type { Captures } from './volumes/captures.ts';
 
 // Finding and authenticating recovery points. Each is stored as an archive: records, and a summary.
 

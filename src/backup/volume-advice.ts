@@ -14,9 +14,14 @@ interface AdviceParts {
 }
 
 const MAX_NAMED = 20;
+const STATES: Record<VolumeLoss['kind'], string> = {
+  missing: 'is missing or damaged',
+  outdated: 'lacks writes that its backup has',
+  damaged: 'has damage in a block that was written since its backup, and so is not backed up further',
+};
 
 function describeLoss({ disk, kind, saved }: VolumeLoss, left: ReadonlySet<string>): string {
-  const state = kind === 'missing' ? 'is missing or damaged' : 'lacks writes that its backup has';
+  const state = STATES[kind];
   if (left.has(disk.id)) return `${disk.id} ${state} (its last copy is not in the current backup)`;
   const copy = saved === undefined ? 'no copy in the backup' : `backed up as of ${isoTime(saved)}`;
   return `${disk.id} ${state} (${copy})`;

@@ -11,6 +11,7 @@
 import { BackupError } from '@lockholm/backup/errors';
 import { MIB } from '@lockholm/base/lru-cache';
 import { EngineError } from '@lockholm/keys/engine/protocol/messages';
+import { VolumeError } from '@lockholm/keys/volume-host/errors';
 import { JournalError } from '@lockholm/platform/audit/contract';
 import { BucketError } from '@lockholm/platform/bucket/errors';
 import { type RowRef, StoreError } from '@lockholm/platform/database/contract';
@@ -34,6 +35,8 @@ export type Suspect =
   | { readonly kind: 'log'; readonly segment: number }
   /** A bundle (a file of hashes) of the audit log's Merkle tree. */
   | { readonly kind: 'tiles'; readonly bundle: number }
+  /** A block of an EBS volume or snapshot. */
+  | { readonly kind: 'volume'; readonly disk: string; readonly index: number }
   /** A file of the backup repository. */
   | { readonly kind: 'backup'; readonly file: string };
 
@@ -43,10 +46,10 @@ export interface Damage {
   readonly name: string;
   /**
    * Repairs the item.
-   * @returns false if no good copy exists.
+   * @returns true if it did. If no good copy exists, false or a text that says why.
    * @throws If it cannot be determined whether a good copy exists, or if a write fails.
    */
-  repair(): Promise<boolean>;
+  repair(): Promise<boolean | string>;
 }
 
 /**
@@ -87,7 +90,8 @@ export interface Check {
 
 /** Returns whether an error means that a whole component is unavailable, not that one item is damaged. */
 export const isOutage = (error: unknown): boolean =>
-  [BackupError, BucketError, EngineError, JournalError, StoreError].some((kind) => error instanceof kind);
+  [BackupError, BucketError, EngineError, JournalError, StoreError].some((kind) => error instanceof kind) ||
+  (error instanceof VolumeError && error.code === 'unavailable');
 
 /** `inBatches` delays a suspect until at most this many more items have been checked. */
 export const BATCH = 500;

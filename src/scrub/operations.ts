@@ -29,13 +29,13 @@ const MAX_LISTED = 1000;
 
 /**
  * An item that is damaged or was repaired. `Kind` is a database row, an object's content, the audit log, the
- * hashes of its Merkle tree (`tiles`), or a file of the backup.
+ * hashes of its Merkle tree (`tiles`), a block of a volume or snapshot, or a file of the backup.
  */
 const item = {
   Side: oneOf('server', 'backup'),
   /** The folder, database or bucket. */
   Place: text,
-  Kind: oneOf('row', 'content', 'log', 'tiles', 'backup'),
+  Kind: oneOf('row', 'content', 'log', 'tiles', 'volume', 'backup'),
   Name: text,
   Time: text,
 };

@@ -34,6 +34,7 @@ const NOUNS: Record<Suspect['kind'], string> = {
   content: 'files of objects',
   log: 'segments of the audit log',
   tiles: 'bundles of its hashes',
+  volume: 'blocks of volumes',
   backup: 'files',
 };
 

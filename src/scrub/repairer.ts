@@ -51,6 +51,9 @@ export interface RepairerParts {
 type Outcome = { readonly state: 'intact' } | (Pick<Finding, 'name' | 'reason'> & { readonly state: State });
 type State = 'repaired' | Finding['state'];
 
+const outcomeOf = (name: string, result: boolean | string): Outcome =>
+  result === true ? { state: 'repaired', name } : { state: 'lost', name, reason: result || undefined };
+
 /** Repairs the suspects that checks and failed reads report, one batch at a time. */
 export class Repairer {
   /** The number of repairs that this process has made. */
@@ -147,7 +150,7 @@ export class Repairer {
 
   /** Repairs and records damage that another part of the server has already confirmed. */
   async note(suspect: Suspect, { name, repair }: Damage): Promise<void> {
-    await this.#record(suspect, { state: (await repair()) ? 'repaired' : 'lost', name });
+    await this.#record(suspect, outcomeOf(name, await repair()));
   }
 
   #repairAll(suspects: readonly Suspect[], signal?: AbortSignal): Promise<readonly Suspect[]> {
@@ -197,7 +200,7 @@ export class Repairer {
     try {
       damage = await this.#parts.examine(suspect, batch);
       if (damage === undefined) return { state: 'intact' };
-      return { state: (await damage.repair()) ? 'repaired' : 'lost', name: damage.name };
+      return outcomeOf(damage.name, await damage.repair());
     } catch (error) {
       if (damage !== undefined) return { state: 'pending', name: damage.name, reason: messageOf(error) };
       if (isOutage(error)) throw error;

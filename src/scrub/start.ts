@@ -10,6 +10,8 @@ import type { BackupCopies, Finding } from '@lockholm/backup/readers';
 import { DAY_MS } from '@lockholm/base/clock';
 import { journalPath, TILES_FOLDER } from '@lockholm/base/files/data-files';
 import type { MaybePromise } from '@lockholm/base/scheduling/maybe-promise';
+import type { VolumeClient } from '@lockholm/keys/volume-host/client';
+import { volumesPath } from '@lockholm/keys/volume-host/layout';
 import type { FreshRows } from '@lockholm/platform/audit/fresh-rows/fresh-rows';
 import type { BlockJournal } from '@lockholm/platform/audit/journal/journal';
 import type { JournalStore } from '@lockholm/platform/audit/journal/store';
@@ -39,6 +41,7 @@ import { RETRY_LOST_MS, Repairer, type RepairerParts, sideOf } from './repairer.
 import { lossesCheck, RepositoryRepairs, replaceIncompleteSnapshot, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
+import { type CapturedVolumes, volumesCheck } from './volumes.ts';
 
 export interface ScrubStart extends StartContext {
   readonly store: Store;
@@ -53,6 +56,8 @@ export interface ScrubStart extends StartContext {
   readonly host: ServiceHost;
   readonly leader: Leader;
   readonly copies: BackupCopies | undefined;
+  readonly captures: CapturedVolumes;
+  readonly volumeHost: Pick<VolumeClient, 'machine'>;
   /** The name of the database, if it is not in the data folder. */
   readonly database: string | undefined;
   /**
@@ -178,6 +183,7 @@ async function partsOf(apiProcess: ScrubStart, records: ScrubRecords) {
       everyMs,
     },
     tiles: { rows, tiles, copies, everyMs },
+    blocks: apiProcess.captures.blocks,
     rows: new RowRepairs(apiProcess),
     objects: new ContentRepairs(content),
     files: new RepositoryRepairs(copies, records),
@@ -196,17 +202,24 @@ const examinerOf =
         return examineSegment(parts.log, suspect.segment);
       case 'tiles':
         return examineTiles(parts.tiles, suspect.bundle);
+      case 'volume':
+        return parts.blocks.examine(suspect);
       case 'backup':
         return parts.files.examine(suspect.file, batch);
     }
   };
 
-function placesOf({ settings: { data, objects, backup }, database }: ScrubStart): RepairerParts['placeOf'] {
+function placesOf({
+  settings: { data, objects, backup },
+  database,
+  volumeHost,
+}: ScrubStart): RepairerParts['placeOf'] {
   const places: Record<Suspect['kind'], string> = {
     row: database ?? data,
     content: objects ?? join(data, 'objects'),
     log: database ?? journalPath(data),
     tiles: database ?? join(data, TILES_FOLDER),
+    volume: volumeHost.machine ?? volumesPath(data),
     backup: backup ?? '',
   };
   return ({ kind }) => places[kind];
@@ -247,7 +260,13 @@ function checksOf(apiProcess: ScrubStart, parts: Parts, records: ScrubRecords): 
   ];
   // A repair of the backup needs a new snapshot, and none is taken from a corrupt database.
   const canRepairBackup = () => apiProcess.isBackupActive() && apiProcess.store.damage() === undefined;
-  return () => (apiProcess.isPaused() ? [] : [...ofServer, ...(canRepairBackup() ? ofBackup : [])]);
+  const volumes = volumesCheck(apiProcess.captures, parts.everyMs);
+  // A restored server must leave a separate volume host alone until it is promoted.
+  const canReadVolumes = () => apiProcess.volumeHost.machine === undefined || apiProcess.isBackupActive();
+  return () =>
+    apiProcess.isPaused()
+      ? []
+      : [...ofServer, ...(canReadVolumes() ? [volumes] : []), ...(canRepairBackup() ? ofBackup : [])];
 }
 
 type IsWanted = (finding: Recorded) => MaybePromise<boolean>;
@@ -309,6 +328,10 @@ async function reportFailedReads(
   closing.defer(events.journal.damage.subscribe((index) => void reportEntry(index).catch(failed)));
   await Promise.all(lookups);
   parts.failedReads.on('damage', (read) => repairer.report({ kind: 'content', ...read }));
+  parts.blocks.scrub = {
+    copies,
+    report: ({ disk, index }) => repairer.report({ kind: 'volume', disk, index }),
+  };
   copies?.onFinding((finding) => void reportFinding(finding).catch(failed));
   tiles.onDamage = (bundle, isRebuilt) => {
     if (isRebuilt) repairer.noteRepair({ kind: 'tiles', bundle }, nameOfBundle(bundle)).catch(failed);

@@ -28,12 +28,40 @@ test('a manifest or block that the host has lost counts as missing, but not duri
   await assert.rejects(read(), down);
 });
 
-test('the host hashes only the changed blocks, unless the earlier manifest is lost', async () => {
-  const { captures, images, answers, count } = await setUp();
+test('a differential capture hashes only the changed blocks and their former versions', async () => {
+  const { captures, images, count, drain } = await setUp();
   images.set(A, 'aXc');
-  assert.equal(await count('hashStored', () => captures.take(true)), 1);
-  answers.readManifest = failWith(gone);
-  assert.equal(await count('hashStored', () => captures.take(true)), 3);
+  assert.equal(await count('hashStored', drain), 2);
+  assert.equal(await count('hashStored', () => captures.take(true)), 3, 'a full one verifies all');
+});
+
+test('the scrub reads a block once, however many captures share it, and resumes at its cursor', async () => {
+  const { captures, images } = await setUp();
+  images.set(A, 'aXc');
+  await captures.take(true);
+  const walk = (cursor?: string) => Array.fromAsync(captures.walkBlocks(cursor));
+  const all = await walk();
+  assert.deepEqual(
+    all.map(({ index, isIntact }) => isIntact && index),
+    [0, 1, 2, 1],
+  );
+  assert.deepEqual(await walk(all[1]?.cursor), all.slice(2));
+  for (const { id } of await captures.list()) images.set(id, `?${images.get(id)?.slice(1)}`);
+  assert.equal((await walk()).filter(({ isIntact }) => !isIntact).length, 2, 'each damaged one is named');
+});
+
+test('a block is not repaired if another capture lists the bytes that it has now', async () => {
+  const { captures, images } = await setUp();
+  const [first = assert.fail()] = await captures.list();
+  images.set(A, 'Xbc');
+  await captures.take(true);
+  images.set(first.id, 'Xbc');
+  captures.blocks.scrub = {
+    copies: { readFile: async (_, take) => Boolean(take(Buffer.from('a'), 0)) },
+    report: ignore,
+  };
+  const damage = (await captures.blocks.examine({ disk: A, index: 0 })) ?? assert.fail();
+  assert.match(`${await damage.repair()}`, /has the same bytes as the server/);
 });
 
 test('if the host is down, the backup waits for it only once, and all volumes keep their captures', async () => {

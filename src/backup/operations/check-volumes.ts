@@ -18,7 +18,7 @@ export const checkVolumes = ({ captures, settings, volumeHost, lastCopies }: Par
       {
         /** Names the volumes and snapshots that have lost data, with the next step. */
         Losses: text,
-        /** The ids of the volumes that can be read, but are older than their backup. */
+        /** The ids of the volumes that can be read, but are older than their backup, or damaged since. */
         Outdated: listOf(text),
         /** Why the check could not finish. */
         Failure: text,
@@ -33,15 +33,17 @@ export const checkVolumes = ({ captures, settings, volumeHost, lastCopies }: Par
       // A restored server must not connect to a separate host before it is promoted. Every other node
       // connects when it starts, so its check fails if the host does not answer.
       const mayConnect = volumeHost.machine === undefined || volumeHost.state !== 'unused';
-      const failure = await (mayConnect ? captures.check.checkAll() : Promise.resolve()).then(
-        () => undefined,
-        messageOf,
-      );
-      const losses = await captures.check.listLosses();
+      const damaged: VolumeLoss[] = [];
+      async function check(): Promise<undefined> {
+        await captures.check.checkAll();
+        damaged.push(...(await captures.listDamaged()));
+      }
+      const failure = mayConnect ? await check().catch(messageOf) : undefined;
+      const losses = [...(await captures.check.listLosses()), ...damaged];
       const described = await describeLosses(losses, { settings, volumeHost, lastCopies });
       return {
         ...(described !== undefined && { Losses: described }),
-        Outdated: losses.filter(({ kind }) => kind === 'outdated').map(({ disk }) => disk.id),
+        Outdated: losses.filter(({ kind }) => kind !== 'missing').map(({ disk }) => disk.id),
         ...(failure !== undefined && { Failure: failure }),
         ...(!mayConnect && { IsSkipped: true }),
       };
@@ -49,8 +51,8 @@ export const checkVolumes = ({ captures, settings, volumeHost, lastCopies }: Par
   });
 
 /**
- * Accepts the present content of a volume that is older than its backup. It drops the volume's captures, so
- * the backup captures the volume like a new one.
+ * Accepts the present content of a volume that is older than its backup, or damaged since. It drops the
+ * volume's captures, so the backup captures the volume like a new one.
  */
 export const acceptVolume = (parts: Parts) =>
   operatorOperation({
@@ -60,10 +62,12 @@ export const acceptVolume = (parts: Parts) =>
     readOnly: false,
     approval: {
       async describe({ VolumeId }) {
-        const { disk, captures, saved = 0 } = await requireOutdated(parts, VolumeId);
+        const { disk, kind, captures, saved = 0 } = await requireOutdated(parts, VolumeId);
         return {
           effects: [
-            `Keep the present content of ${disk.id}. The backup discards the writes up to ${isoTime(saved)} that the volume lacks.`,
+            kind === 'damaged'
+              ? `Keep the present content of ${disk.id}, with its damage. The backup discards its good copy of ${isoTime(saved)}.`
+              : `Keep the present content of ${disk.id}. The backup discards the writes up to ${isoTime(saved)} that the volume lacks.`,
           ],
           accounts: [disk.account],
           boundTo: captures.map(({ time }) => time),
@@ -78,8 +82,10 @@ export const acceptVolume = (parts: Parts) =>
   });
 
 async function requireOutdated({ captures }: Parts, id: string): Promise<VolumeLoss> {
-  const loss = (await captures.check.listLosses()).find(({ disk }) => disk.id === id);
-  if (loss?.kind !== 'outdated')
-    throw validationError('This volume is not known to be older than its backup.');
+  const isWanted = ({ disk }: VolumeLoss): boolean => disk.id === id;
+  const loss =
+    (await captures.check.listLosses()).find(isWanted) ?? (await captures.listDamaged()).find(isWanted);
+  if (loss === undefined || loss.kind === 'missing')
+    throw validationError('This volume is not known to be older than its backup, or to be damaged.');
   return loss;
 }

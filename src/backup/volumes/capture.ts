@@ -79,13 +79,17 @@ const changePath = ({ base }: DifferentialCapture, name: string): string => `vol
 export const baseOfCopy = (name: string): string | undefined =>
   /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];
 
+export const pathOfManifest = (capture: Capture): string =>
+  isDifferential(capture) ? changePath(capture, capture.id) : manifestPath(capture.id);
+
+export const pathOfBlock = (capture: Capture, sha256: string): string =>
+  isDifferential(capture) ? changePath(capture, sha256) : blockPath(sha256);
+
 /** Returns the name of the repository file with a capture's manifest. */
-export const manifestCopy = (capture: Capture): string =>
-  copyName(isDifferential(capture) ? changePath(capture, capture.id) : manifestPath(capture.id));
+export const manifestCopy = (capture: Capture): string => copyName(pathOfManifest(capture));
 
 /** Returns the name of the repository file with a block that the capture's manifest lists. */
-export const blockCopy = (capture: Capture, sha256: string): string =>
-  copyName(isDifferential(capture) ? changePath(capture, sha256) : blockPath(sha256));
+export const blockCopy = (capture: Capture, sha256: string): string => copyName(pathOfBlock(capture, sha256));
 
 /** Returns the names of the repository files with a capture's manifest and with the blocks that it lists. */
 export const copyNames = (capture: Capture, manifest: Manifest | undefined): readonly string[] => [
@@ -136,6 +140,10 @@ export const savedTime = (own: readonly Capture[] = []): number | undefined =>
 export function ignoreLostOnHost(error: VolumeError): undefined {
   if (error.code === 'unavailable') throw error;
 }
+
+/** Returns the hash of a block as the host stores it, in hexadecimal. */
+export const hashStored = async (host: VolumeCalls, id: string, index: number): Promise<string> =>
+  Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex');
 
 const INDEX_SIZE = 4;
 const ENTRY_SIZE = INDEX_SIZE + 32;

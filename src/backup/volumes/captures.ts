@@ -27,6 +27,7 @@ import { ignoreConflict, retryConflicts } from '@lockholm/platform/database/conf
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
+import { type CheckedBlock, walkBlocks } from './block-walk.ts';
 import {
   type Capture,
   type CaptureResult,
@@ -41,8 +42,9 @@ import {
 } from './capture.ts';
 import { listHourly } from './hourly.ts';
 import { IntactRows } from './intact-rows.ts';
-import { VolumeCheck } from './volume-check.ts';
-import { type ManifestSources, writeManifest } from './write-manifest.ts';
+import { StoredBlocks } from './stored-blocks.ts';
+import { samplesOf, VolumeCheck, type VolumeLoss } from './volume-check.ts';
+import { hasInheritedDamage, type ManifestSources, writeManifest } from './write-manifest.ts';
 
 export interface CapturesParts {
   readonly data: string;
@@ -75,11 +77,18 @@ interface Pass {
     readonly last: Capture | undefined;
   }[];
   readonly full: readonly Capture[];
+  readonly byDisk: ReadonlyMap<string, readonly Capture[]>;
   /** The newest full capture of each pool, the group of disks that share a data key and can share blocks. */
   readonly byPool: Map<string, Capture>;
   readonly captured: string[];
   readonly failed: string[];
   isHostUp: boolean;
+}
+
+/** Returns the newest of a disk's captures, followed by its base if it has one. */
+function newestOf(own: readonly Capture[] = []): readonly Capture[] {
+  const last = own.at(-1);
+  return last ? [last, ...own.filter(({ id }) => id === last.base)] : [];
 }
 
 export const isHostDown = (error: unknown): boolean =>
@@ -89,6 +98,7 @@ export const isHostDown = (error: unknown): boolean =>
 export class Captures {
   /** A disk that fails this check gets no capture, and keeps those that it has. */
   readonly check: VolumeCheck;
+  readonly blocks: StoredBlocks;
   readonly #parts: CapturesParts;
   /**
    * Each queue takes one full capture at a time. Renewing all volumes may take hours, so the first capture of
@@ -100,7 +110,33 @@ export class Captures {
 
   constructor(parts: CapturesParts) {
     this.#parts = parts;
-    this.check = new VolumeCheck(parts);
+    const onLoss = (loss: VolumeLoss): void => samplesOf(loss).forEach(this.blocks.scrub.report);
+    this.check = new VolumeCheck({ ...parts, onLoss });
+    this.blocks = new StoredBlocks({ ...parts, check: this.check });
+  }
+
+  /** Compares the stored blocks of all captures with their manifests, from a `cursor` of an earlier walk. */
+  walkBlocks(cursor: string | undefined): AsyncGenerator<CheckedBlock> {
+    return walkBlocks(this, this.#parts.host, cursor);
+  }
+
+  /** Returns the volumes that get no capture, because a write has copied a damaged block. */
+  async listDamaged(): Promise<readonly VolumeLoss[]> {
+    const { rows, host } = this.#parts;
+    const verify = { scope: 'changed', blocks: this.blocks } as const;
+    const byDisk = Map.groupBy(await this.list(), ({ disk }) => disk);
+    const losses: VolumeLoss[] = [];
+    for (const disk of await listDisks(new IntactRows(rows))) {
+      const captures = byDisk.get(disk.id) ?? [];
+      const newest = captures.at(-1);
+      if (disk.kind !== 'volume' || newest === undefined || (await this.check.hasLossIn(disk.pool))) continue;
+      if (
+        (await this.hasChanged(disk, newest)) &&
+        (await hasInheritedDamage(host, disk, newestOf(captures), verify))
+      )
+        losses.push({ disk, kind: 'damaged', captures, saved: savedTime(captures) });
+    }
+    return losses;
   }
 
   /** Like `listCaptures`, without those whose rows are damaged. */
@@ -158,7 +194,7 @@ export class Captures {
       const known = rows.hasSkipped
         ? disks.flatMap(({ own }) => own.filter((each) => !isDifferential(each)))
         : full;
-      const pass: Pass = { disks, full: known, byPool, captured: [], failed: [], isHostUp: true };
+      const pass: Pass = { disks, full: known, byDisk, byPool, captured: [], failed: [], isHostUp: true };
       for (const { disk, own, last } of disks)
         if (last === undefined) await this.#takeIfDue(pass, disk, own, async () => true);
       return pass;
@@ -180,7 +216,7 @@ export class Captures {
       // Fail at once if the host is down. Waiting for it once for each disk would delay the backup of the
       // keys.
       if (isWanted && !pass.isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
-      if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, own, pass.byPool.get(disk.pool)));
+      if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, own, pass));
       pass.captured.push(disk.id);
       return isWanted;
     } catch (error) {
@@ -224,7 +260,12 @@ export class Captures {
   ): Promise<DifferentialCapture> {
     const { rows } = this.#parts;
     const replaced = own.filter(isDifferential);
-    return this.#freeze(volume, own, { known: replaced.slice(-1), base }, async (frozen, manifest) => {
+    const sources = {
+      known: newestOf(own),
+      base,
+      verify: { scope: 'changed', blocks: this.blocks },
+    } as const;
+    return this.#freeze(volume, own, sources, async (frozen, manifest) => {
       const hourly = listHourly(base, replaced.at(-1), frozen.time);
       const capture = { ...frozen, base: base.id, ...(hourly.length > 0 && { hourly }) };
       await save(capture, manifest);
@@ -262,10 +303,13 @@ export class Captures {
     return Manifest.readFromHost(this.#parts.host, capture);
   }
 
-  /** Like `readManifest`, for a stored block. */
-  async readBlock({ id }: Capture, [index, sha256]: ManifestEntry): Promise<Uint8Array | undefined> {
+  /** Like `readManifest`, for a stored block. A damaged one is reported, and read from the repository. */
+  async readBlock(capture: Capture, [index, sha256]: ManifestEntry): Promise<Uint8Array | undefined> {
+    const { id, disk } = capture;
     const block = await this.#parts.host.call('readStored', { id, index }).catch(ignoreLostOnHost);
-    return block && hash('sha256', block.data, 'hex') === sha256 ? block.data : undefined;
+    if (block === undefined || hash('sha256', block.data, 'hex') === sha256) return block?.data;
+    this.blocks.scrub.report({ disk, index });
+    return this.blocks.findCopy(capture, sha256);
   }
 
   /**
@@ -325,13 +369,18 @@ export class Captures {
   }
 
   /**
-   * Takes a full capture. If the disk has no capture yet, hashes are reused from `related`, a capture in the
-   * same pool.
+   * Takes a full capture. If the disk has no capture yet, hashes are reused from the captures of the disk that
+   * it was made from, or else from another capture in its pool.
    */
-  #takeFull(disk: Disk, own: readonly Capture[], related: Capture | undefined): Promise<Capture> {
-    const last = own.at(-1) ?? related;
-    const known = last ? [last, ...own.filter(({ id }) => id === last.base)] : [];
-    return this.#freeze(disk, own, { known }, async (capture) => {
+  #takeFull(disk: Disk, own: readonly Capture[], { byPool, byDisk }: Pass): Promise<Capture> {
+    const isFirst = own.length === 0;
+    const source = isFirst ? byDisk.get(disk.snapshotId ?? disk.volumeId ?? '') : own;
+    const related = byPool.get(disk.pool);
+    const fallback = related ? [related] : [];
+    const known = !isFirst || source?.[0]?.pool === disk.pool ? newestOf(source) : fallback;
+    // A first capture replaces no good copy, and should not have to read all that its source has.
+    const verify = isFirst ? undefined : ({ scope: 'all', blocks: this.blocks } as const);
+    return this.#freeze(disk, own, { known, verify }, async (capture) => {
       await retryConflicts(async () => this.#parts.rows.commit(await this.#insert(capture)));
       return capture;
     });

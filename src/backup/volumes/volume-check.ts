@@ -20,16 +20,23 @@ import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import { VolumeError } from '@lockholm/keys/volume-host/errors';
 import { BLOCK_SIZE } from '@lockholm/keys/volume-host/layout';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
-import { type Capture, captureTable, ignoreLostOnHost, listCaptures, savedTime } from './capture.ts';
+import {
+  type Capture,
+  captureTable,
+  hashStored,
+  ignoreLostOnHost,
+  listCaptures,
+  savedTime,
+} from './capture.ts';
 import { IntactRows } from './intact-rows.ts';
 
 export interface VolumeLoss {
   readonly disk: Disk;
   /**
    * `missing`: the image is gone or damaged. `outdated`: the volume can be read, but may lack writes that the
-   * backup has.
+   * backup has. `damaged`: a write has copied damage (stored-blocks.ts), which only `Captures` looks for.
    */
-  readonly kind: 'missing' | 'outdated';
+  readonly kind: 'missing' | 'outdated' | 'damaged';
   /** The disk's captures, oldest first. */
   readonly captures: readonly Capture[];
   /** The time of the content in the backup, in milliseconds since the epoch. Undefined if it has none. */
@@ -40,6 +47,14 @@ interface CheckParts {
   readonly rows: Rows;
   readonly log: Log;
   readonly host: VolumeCalls;
+  /** Called when a disk that was not known to be lost is found so. */
+  onLoss(loss: VolumeLoss): void;
+}
+
+/** Returns the sample block, if there is one. Damage to that block alone makes a disk look lost. */
+export function samplesOf({ disk, captures }: VolumeLoss) {
+  const sample = captures.at(-1)?.sample;
+  return sample ? [{ disk: disk.id, index: sample[0] }] : [];
 }
 
 /** Finds the volumes and snapshots whose data is missing or outdated on the host. It changes nothing. */
@@ -82,6 +97,11 @@ export class VolumeCheck {
     return [...this.#losses.values()];
   }
 
+  /** Returns whether a disk of this pool is among `listLosses`. */
+  async hasLossIn(pool: string): Promise<boolean> {
+    return (await this.listLosses()).some(({ disk }) => disk.pool === pool);
+  }
+
   /**
    * Rejects unless the disk may be captured. If `images` are given, it also confirms that the host still has
    * them, which detects files that were removed under a running host.
@@ -111,9 +131,11 @@ export class VolumeCheck {
     // Read the rows again, because the disk or its capture may have been deleted since they were listed.
     if (!(await this.#hasDisk(disk))) return;
     if (!(await this.#hasNewestCapture(loss))) return this.#inspect(disk, await this.#capturesOf(disk));
-    if (!this.#losses.has(disk.id))
-      this.#parts.log.error('a volume or snapshot has lost data', { id: disk.id, kind });
+    const isKnown = this.#losses.has(disk.id);
     this.#losses.set(disk.id, loss);
+    if (isKnown) return;
+    this.#parts.log.error('a volume or snapshot has lost data', { id: disk.id, kind });
+    this.#parts.onLoss(loss);
   }
 
   async #findLoss(disk: Disk, captures: readonly Capture[]): Promise<VolumeLoss['kind'] | undefined> {
@@ -140,8 +162,7 @@ export class VolumeCheck {
   async #hasSample(id: string, capture: Capture | undefined): Promise<boolean> {
     if (capture?.sample === undefined) return true;
     const [index, sha256] = capture.sample;
-    const found = await this.#parts.host.call('hashStored', { id, index }).catch(ignoreLostOnHost);
-    return found !== undefined && Buffer.from(found.sha256).toString('hex') === sha256;
+    return (await hashStored(this.#parts.host, id, index).catch(ignoreLostOnHost)) === sha256;
   }
 
   /** Forgets a loss if its disk was deleted or its captures were dropped. Returns whether it did. */

@@ -39,6 +39,9 @@ export interface Disk
   /** Absent for a snapshot. */
   readonly zone?: string | undefined;
   readonly attachment?: Attachment | undefined;
+  /** The snapshot from which a volume was created, or the volume of which a snapshot was taken. */
+  readonly snapshotId?: string | undefined;
+  readonly volumeId?: string | undefined;
 }
 
 /** The record of a volume or of a snapshot. */

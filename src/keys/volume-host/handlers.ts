@@ -90,6 +90,14 @@ export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandl
         if (data.length === 0) image.zero(index * BLOCK_SIZE, BLOCK_SIZE, asStored, 'free');
         else writeBlock(image, index, data, asStored);
       }),
+    async repairStored({ id, index, data, sharers }) {
+      using leases = new DisposableStack();
+      const others = await Array.fromAsync(
+        sharers,
+        async (each) => leases.use(await store.lease(each)).image,
+      );
+      return await change(id, (image) => image.repair(index, Buffer.from(data), others));
+    },
     copyBlocks: (request) =>
       use(request.source, (source) =>
         use(request.target, (target) => {

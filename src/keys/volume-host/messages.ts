@@ -220,6 +220,12 @@ export const toVolumeHost = {
    * lasts until the attachment ends or the host restarts.
    */
   suspend: define(28, struct({ attachment: id, version: u64, identities: list(id) }), empty),
+
+  /**
+   * Overwrites a damaged block of a frozen image with its good stored bytes, and so in every image that shares
+   * the block. Fails with `state`, and writes nothing, if one of `sharers` no longer shares it.
+   */
+  repairStored: define(30, struct({ id, index: u32, data: bytes, sharers: list(id) }), empty),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -75,6 +75,7 @@ export async function startServices(
     host,
     tiles: base.tree.tiles,
     copies: backup.copies,
+    captures: backup.captures,
     database: base.databaseWatch.facts.database?.name,
     isBackupActive: () => activation.isActive,
     isPaused: () => base.handOver.isPaused,

@@ -57,6 +57,27 @@ test('a write of a block that a later one has overtaken changes nothing', async 
   await call('remove', { id });
 });
 
+test('a repair reaches the images that share the block, and is refused once one of them has written it', async () => {
+  const [id, volume, index] = ['snap-repaired', 'vol-repaired', 0];
+  await create(volume);
+  await write(volume, index, 'good');
+  const good = (await call('readStored', { id: volume, index })).data;
+  await write(volume, index, 'bad');
+  await snapshot(id, volume);
+  const request = { id, index, data: good, sharers: [volume] };
+  for (const wrong of [{ id: volume }, { index: 1 }, { data: good.subarray(1) }])
+    await assert.rejects(call('repairStored', { ...request, ...wrong }), { code: 'refused' });
+  await call('repairStored', request);
+  await restart();
+  for (const each of [id, volume]) await assertBlock(each, index, 'good');
+  await write(volume, index, 'new');
+  await assert.rejects(call('repairStored', { ...request, data: Buffer.alloc(BLOCK_SIZE) }), {
+    code: 'state',
+  });
+  await assertBlock(id, index, 'good');
+  for (const each of [id, volume]) await call('remove', { id: each });
+});
+
 test('an empty volume of 1 TiB takes one page, and its files never hold plaintext', async () => {
   await create('thin');
   assert.equal(statSync(path('thin', 'thin.map')).size, 512);

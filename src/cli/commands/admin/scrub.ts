@@ -22,7 +22,7 @@ const defineCommand = (admin: Command) =>
       .command('scrub')
       .summary('Check stored data for damage, and repair it')
       .description(
-        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log and the backup. It also checks that the files of volumes are present and current.',
+        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log, the backed-up blocks of volumes and snapshots, and the backup. It also checks that the files of volumes are present and current.',
       )
       .option('--report', 'show what the server has found so far, without starting a scrub')
       .option(
@@ -152,6 +152,8 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
       'If the objects are still listed after that, have their owners upload or delete them, or copy them from an older restored backup.',
     log: `To keep the damaged entries, restore the backup (docs/operations/recovery.md). To discard them: ${recover}`,
     tiles: `Older checkpoints may no longer verify. To begin a new log: ${recover}`,
+    volume:
+      'Have the owner overwrite or discard those bytes of a volume, or delete a snapshot, and scrub again (docs/operations/recovery.md#a-volume-is-damaged).',
     backup: 'The backup is whole again once those items are deleted or replaced on the server.',
   };
   const stepFor = ({ State, Kind }: Damage): string =>

@@ -34,7 +34,7 @@ export const addDecisionOptions = optionGroup((command) =>
     )
     .option(
       '--accept-volume <id>',
-      'keep a volume that is older than its backup, and erase its newer writes from the backup',
+      'keep a volume that is older than its backup or damaged, and erase its better copy from the backup',
     )
     .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
 );

@@ -17,7 +17,7 @@ export async function findVolumeStep(data: string, accepted: string | undefined)
     'If you do not need the data, have its owner delete the volume or snapshot.',
     ...(Outdated.length === 0
       ? []
-      : ['To keep the older content of a volume, and erase its newer writes from the backup:']),
+      : ['To keep an older or damaged volume as it is, and erase its better copy from the backup:']),
     ...Outdated.map(accept),
   ].join('\n');
   const run = () => Promise.reject(new Failure('No volume was changed. Choose one of the steps above.'));
@@ -26,7 +26,7 @@ export async function findVolumeStep(data: string, accepted: string | undefined)
 
 const acceptStep = (data: string, VolumeId: string): Step => ({
   finding: `You have chosen the present content of ${VolumeId}.`,
-  remedy: 'Accepting it erases the newer writes to that volume from the backup.',
+  remedy: 'Accepting it erases the newer writes, or the undamaged blocks, of that volume from the backup.',
   async run(options) {
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AcceptVolume', { VolumeId }, options)) return false;

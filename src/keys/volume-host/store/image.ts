@@ -90,6 +90,16 @@ export class Image {
     else this.write(offset, ZEROS.subarray(0, length), isAligned(offset, length) ? asStored : cipher);
   }
 
+  /** Implements the request `repairStored` of ../messages.ts. */
+  repair(index: number, stored: Buffer, sharers: readonly Image[]): void {
+    const entry = this.#entry(index * BLOCK_SIZE, stored.length);
+    if (!this.header.frozen || entry === undefined || stored.length !== BLOCK_SIZE)
+      throw new VolumeError('refused', 'only a whole, mapped block of a frozen image can be repaired');
+    if (sharers.some(({ map }) => map.get(index)?.slot !== entry.slot))
+      throw new VolumeError('state', 'the block was written during its repair');
+    this.pool.slots.write(entry.slot, 0, stored);
+  }
+
   update(change: Partial<Header>): void {
     this.requireWritable();
     this.map.update(change);
