@@ -19,7 +19,7 @@ import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { policyOf } from '../support/any-service.ts';
 import { newCall, US_EAST } from '../support/calls.ts';
 import { waitFor } from '../support/polling.ts';
-import { damageRow, overwriteRow } from '../support/rows.ts';
+import { damageRow, deleteRow, overwriteRow } from '../support/rows.ts';
 
 const IAM = `arn:aws:iam::${FIRST_ACCOUNT}`;
 const scope = { account: FIRST_ACCOUNT, region: US_EAST };
@@ -48,6 +48,7 @@ async function withOldKeys(t: TestContext, ...holders: readonly string[]) {
     },
     log: { warn: () => undefined },
     events: { begin: () => ({ time: 1 }), commit: (change: RowsChange) => rows.commit(change) },
+    authorizer: { authorize: async () => undefined },
     permissions: new CallerPermissions(rows),
     volumeHost: {
       async call(name: string, { identity, identities }: { identity: string; identities: string[] }) {
@@ -127,14 +128,21 @@ test('a client from before the upgrade gets its old key again, and the next acce
   );
 });
 
-test('the report names the key of a session that began before the upgrade', () => {
-  const isUntied = (session: object): boolean => {
-    const key = { number: 1000, holder: { arn: `${IAM}:role/jobs` }, request: { caller: { session } } };
-    return untiedHoldersOf({ keyHolders: [], keys: [key] } as unknown as Attachment).length > 0;
-  };
-  assert.deepEqual([{}, { via: ['AROAFIRST'] }].map(isUntied), [true, true]);
-  const known = [{ originKey: 'AKIAANA', via: ['AIDAANA'] }, { via: [`${IAM}:oidc-provider/example.com`] }];
-  assert.deepEqual(known.map(isUntied), [false, false]);
+test('a key does not resume when its deleted access key returns, but that access key gets a new key', async (t) => {
+  const { rows, ec2, host, checks, checkTwice, attachment } = await withOldKeys(t);
+  const call = newCall({ caller: { ...newCall().caller, accessKeyId: 'AKIAROOT' } });
+  const createKey = () => overwriteRow(rows, 'access-key', 'AKIAROOT', { account: FIRST_ACCOUNT, type: 'Root', status: 'Active' });
+  await createKey();
+  const first = await issueKey(ec2, call, await attachment(), undefined);
+  const stored = (await rows.get(volumeTable, ROW)) ?? assert.fail();
+  await rows.commit(volumeTable.update(stored, { ...stored.value, attachment: first.attachment }));
+  await deleteRow(rows, 'access-key', 'AKIAROOT');
+  await checkTwice();
+  await createKey();
+  await checks.run();
+  assert.deepEqual([host.revoked, host.suspended], [[], ['a-1000']]);
+  const second = await issueKey(ec2, call, await attachment(), 'a-1000');
+  assert.deepEqual([second.number, second.attachment.suspension?.numbers], [1001, [1000]]);
 });
 
 test('a holder that cannot be checked keeps its key, and the others are still checked', async (t) => {

@@ -7,11 +7,12 @@ import { after, describe, test } from 'node:test';
 import type { ListAccessResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
-import { waitFor } from '../support/polling.ts';
+import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
 import { shiftedClock } from '../support/shifted-clock.ts';
 import { startVolumeSite } from './direct/site.ts';
@@ -115,6 +116,14 @@ async function listed(Subject: string, principal: string): Promise<string | unde
   return Access.find(({ Principal }) => Principal === `${IAM}:${principal}`)?.Conditions.join();
 }
 
+/** Waits until `who-can` lists exactly these principals with suspended keys, which cannot resume. */
+const listsAsWaiting = (Subject: string, names: readonly string[]) =>
+  waitForSuccess('the host to confirm the suspensions', async () => {
+    const question = { Action: 'ec2:AttachVolume', Subject };
+    const { WaitingKeys } = await site.operator<ListAccessResponse>('ListAccess', question);
+    assert.deepEqual(WaitingKeys, names.map((name) => ({ Principal: `${IAM}:${name}`, CanResume: false })));
+  }, IN_TIME);
+
 /** Resolves once the server has had the time to act on all earlier changes. */
 async function checked(name: string): Promise<void> {
   const key = await connection(await attached(), await site.newUser(name));
@@ -159,7 +168,13 @@ describe('a change of access', { concurrency: true }, () => {
     await iam('DeleteAccessKey', { AccessKeyId: keyIdOf(root ?? {}) });
     await Promise.all([stops(old), stops(oldRoot)]);
     assert.ok((await opens(current)) && (await opens(currentRoot)));
-    assert.ok((await isRevoked(volume, old)) && (await isRevoked(volume, oldRoot)));
+    await listsAsWaiting(volume, ['user/rotating', 'root']);
+    assert.deepEqual(await connection(volume, second, old.identity), current);
+    assert.ok(!(await isRevoked(volume, oldRoot)) && !(await opens(old)));
+
+    // Deleting the user still revokes a key that is waiting.
+    await deleteUser('rotating', second ?? assert.fail());
+    await waitFor('the revocation', () => isRevoked(volume, old), IN_TIME);
   });
 
   test('a deactivated access key suspends the key, which resumes even under a disabled KMS key', async () => {
@@ -192,7 +207,9 @@ describe('a change of access', { concurrency: true }, () => {
     await assert.rejects(open.read(0, 1), /closed/);
     assert.ok(!(await isRevoked(volume, suspended)));
     await waitFor('who-can to omit the user', async () => !(await listed(volume, 'user/replaced')), IN_TIME);
-    assert.match((await ask()).Notes.join(), /user\/replaced is suspended/);
+    assert.match((await ask()).Notes.join(), /user\/replaced is suspended. It works again/);
+    const { stdout } = await lockholm(['policy', 'who-can', 'ec2:AttachVolume', volume, '--data', site.server().data]);
+    assert.match(stdout, /user\/replaced is suspended. It works again/);
   });
 
   for (const [index, [Action, Condition, Resource = '*']] of (
@@ -289,70 +306,61 @@ test('after a restart, ended keys stay ended, and a suspended key can resume', a
   await resumes(suspended);
 });
 
-test('a key outlives its session only while the session could be obtained again', async () => {
+test('a key waits once its session has ended, until a client replaces it', async () => {
   // The shortest session lasts 15 minutes, and a client's clock may differ from the server's by as much.
   const MINUTES = 8 * 60_000;
   const restartAt = (offsetMs: number) =>
     site.use('data', undefined, { env: shiftedClock(site.path('clock.cjs'), offsetMs) });
   await restartAt(-MINUTES);
   const [volume, crowded] = [await attached(), await attached()];
-  const external = { Condition: { StringEquals: { 'sts:ExternalId': 'partner' } } };
-  await Promise.all([createRole('jobs', external), createRole('guests', trustOfPeople('eva', 'finn'))]);
-  const ofJob = (user: S3Options) => assume('jobs', user, { ExternalId: 'partner' });
-  const [staying, moved, rotated] = await Array.fromAsync(['staying', 'moved', 'rotated'], (name) =>
-    site.newUser(name),
-  );
-  assert.ok(staying && moved && rotated);
-  const session = await ofJob(staying);
-  const token = await site.call('sts:GetSessionToken', { DurationSeconds: 900 }, rotated);
-  const kept = [
-    await connection(volume, session),
+  await Promise.all([createRole('jobs'), createRole('guests', trustOfPeople('eva'))]);
+  const [user, rotated] = [await site.newUser('staying'), await site.newUser('rotated')];
+  const session = await assume('jobs', user);
+  const token = await site.call('sts:GetSessionToken', { DurationSeconds: 900 }, user);
+  const ofRole = await connection(volume, session);
+  const keys = [
+    ofRole,
     await connection(volume, await signIn('eva', 'guests', Date.now() - MINUTES)),
-  ];
-  const ended = [
-    await connection(volume, await ofJob(moved)),
-    await connection(volume, await ofJob(rotated)),
     await connection(volume, { credentials: credentialsIn(succeeded(token)) }),
-    await connection(volume, await signIn('finn', 'guests', Date.now() - MINUTES)),
+    await connection(volume, await assume('jobs', rotated)),
   ];
-  const [inUse, unused] = await Array.fromAsync({ length: 100 }, async () =>
-    connection(crowded, await ofJob(staying)),
+  const paused = await connection(crowded, await site.newUser('resumable'));
+  const [oldest, next, third, replaced] = await Array.fromAsync({ length: 98 }, async () =>
+    connection(crowded, await assume('jobs', user)),
   );
-  assert.ok(inUse && unused);
-  await deletePolicy('moved');
+  assert.ok(oldest && next && third && replaced);
+  await connection(crowded, await assume('jobs', user), replaced.identity);
+  // A session outlasts the access key that obtained it.
   await iam('DeleteAccessKey', { UserName: 'rotated', AccessKeyId: keyIdOf(rotated) });
-  const PolicyDocument = policyOf(trustOfPeople('eva'));
-  await iam('UpdateAssumeRolePolicy', { RoleName: 'guests', PolicyDocument });
+  await deletePolicy('resumable');
   await checked('control3');
-  assert.deepEqual(await Array.fromAsync(ended, opens), [true, true, true, true]);
+  assert.deepEqual(await Array.fromAsync(keys, opens), [true, true, true, true]);
 
   await restartAt(MINUTES);
   assert.match((await request(volume, session)).text, /Expired/);
-  await checked('control4');
-  await Promise.all(ended.map(stops));
-  assert.deepEqual(await Array.fromAsync(kept, opens), [true, true]);
+  await Promise.all(keys.map(stops));
+  await listsAsWaiting(volume, ['role/jobs', 'user/staying', 'role/guests', 'user/rotated']);
+  const question = { Who: `${IAM}:role/guests`, Subject: volume };
+  const { Notes } = await site.operator<{ Notes: string[] }>('AskCustody', question);
+  assert.match(Notes.join(), /is suspended, and never works again/);
 
-  // A rotation of the access key behind an expired session lets the client continue with a new session.
-  const [, ofRotated = assert.fail()] = ended;
-  const credentials = credentialsIn(await iam('CreateAccessKey', { UserName: 'rotated' }));
-  assert.ok(await opens(await connection(volume, await ofJob({ credentials }), ofRotated.identity)));
-  assert.ok(!(await opens(ofRotated)));
+  // Two clients can share a key, and each can replace it, whatever was issued in between.
+  const replace = async (id: string, key: Connection) => connection(id, await assume('jobs', user), key.identity);
+  const renewed = await replace(volume, ofRole);
+  await replace(volume, renewed);
+  assert.ok((await opens(await replace(volume, ofRole))) && !(await opens(ofRole)));
 
-  // At the limit, the oldest unused key of an expired session makes room.
-  using disk = await NbdClient.open(inUse);
-  await connection(crowded);
-  assert.ok(!(await opens(unused)));
-  await disk.read(0, 1);
+  // At the limit, a replaced key makes room first. Then the oldest does, unless it can resume or is named.
+  const isEvicted = async ({ identity }: Connection) =>
+    /IncorrectState/.test((await request(crowded, user, identity)).text);
+  await connection(crowded, user);
+  const old = [paused, oldest, next, third, replaced];
+  assert.deepEqual(await Array.fromAsync(old, isEvicted), [false, false, false, false, true]);
+  await replace(crowded, oldest);
+  assert.deepEqual(await Array.fromAsync(old, isEvicted), [false, false, true, false, true]);
 
-  // Keys of replaced sessions do not accumulate.
-  const [first = assert.fail(), second = assert.fail()] = kept;
-  const renewed = await connection(volume, await ofJob(staying), first.identity);
-  assert.ok(await opens(first));
-  await connection(volume, await ofJob(staying), renewed.identity);
-  assert.ok(await isRevoked(volume, first));
-
-  const ofUser = await connection(volume, staying);
+  const ofUser = await connection(volume, user);
   await site.operator('RevokeSessions');
-  await Promise.all([stops(second), stops(renewed)]);
-  assert.ok((await opens(ofUser)) && (await opens(await connection(volume, await ofJob(staying)))));
+  await stops(renewed);
+  assert.ok((await opens(ofUser)) && (await opens(await replace(volume, renewed))));
 });

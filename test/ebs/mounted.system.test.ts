@@ -34,164 +34,10 @@ import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
 import { startVolumeSite } from './direct/site.ts';
+import { connect, type Deployment, mount, newUser, newVolume, SIGN_IN, send, signIn, trustPeople, withMounts } from './mount.ts';
 
 await fileNeedsOneServer('starts its own server and nodes');
 await requirePrograms('bash', 'nbdcopy', 'e2fsck', 'postgres');
-const canMount =
-  process.getuid?.() === 0 && existsSync('/dev/fuse') && spawnSync('losetup', ['--find']).status === 0;
-const withMounts = { skip: !canMount && 'needs root, FUSE and loop devices' };
-
-const provider = await startOidcIssuer();
-after(() => provider.stop());
-const ISSUER = `${provider.url}/honest`.replace('http://', '');
-const SIGN_IN = [`--sign-in=http://${ISSUER}`, '--sign-in-client=lockholm'];
-const IAM = 'arn:aws:iam::000000000000';
-const PolicyDocument = policyOf({ Effect: 'Allow', Action: '*', Resource: '*' });
-
-type Credentials = ReturnType<typeof credentialsIn>;
-
-/** A server or a cluster, whose addresses stay the same. */
-interface Deployment {
-  readonly endpoint: string;
-  readonly call: AnyCall;
-  path(name: string): string;
-}
-
-const send = async ({ call }: Deployment, action: string, input: object = {}) =>
-  succeeded(await call(action, input));
-const attach = (at: Deployment, VolumeId: string) =>
-  send(at, 'ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
-
-async function newVolume(at: Deployment, input: object = {}): Promise<string> {
-  const request = { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true, ...input };
-  const id = element(await send(at, 'ec2:CreateVolume', request), 'volumeId');
-  await attach(at, id);
-  return id;
-}
-
-async function newUser(at: Deployment, UserName: string) {
-  const iam = (name: string, input: object = {}) => send(at, `iam:${name}`, { UserName, ...input });
-  const allow = () => iam('PutUserPolicy', { PolicyName: 'all', PolicyDocument });
-  const newKey = async () => credentialsIn(await iam('CreateAccessKey'));
-  await iam('CreateUser');
-  await allow();
-  return { iam, allow, newKey };
-}
-
-/** Returns an SSO session that expires in half a minute, because its sign-in is almost an hour old. */
-async function shortSession(at: Deployment): Promise<Credentials> {
-  await send(at, 'iam:CreateOpenIDConnectProvider', { Url: `https://${ISSUER}`, ClientIDList: ['lockholm'] });
-  const AssumeRolePolicyDocument = policyOf({
-    Effect: 'Allow',
-    Action: 'sts:AssumeRoleWithWebIdentity',
-    Principal: { Federated: `${IAM}:oidc-provider/${ISSUER}` },
-    Condition: { StringEquals: { [`${ISSUER}:sub`]: 'ana' } },
-  });
-  await send(at, 'iam:CreateRole', { RoleName: 'people', AssumeRolePolicyDocument });
-  await send(at, 'iam:PutRolePolicy', { RoleName: 'people', PolicyName: 'all', PolicyDocument });
-  const iat = Math.floor(Date.now() / 1000) - 3600 + 30;
-  const body = new URLSearchParams({
-    Action: 'AssumeRoleWithWebIdentity',
-    Version: '2011-06-15',
-    RoleArn: `${IAM}:role/people`,
-    RoleSessionName: 'ana',
-    WebIdentityToken: await provider.token({
-      sub: 'ana',
-      email: 'ana@example.com',
-      email_verified: true,
-      iat,
-    }),
-  });
-  const text = await (await fetch(at.endpoint, { method: 'POST', body })).text();
-  assert.equal(element(text, 'Code'), '', text);
-  return credentialsIn(text);
-}
-
-/** Runs `lockholm volume connect` with a profile of its own, in the new folder `name`. */
-async function connect(at: Deployment, name: string, volume: string, first: Credentials) {
-  const cwd = at.path(name);
-  mkdirSync(cwd);
-  const useKey = (key: Credentials): void => {
-    const token = key.sessionToken && `aws_session_token = ${key.sessionToken}\n`;
-    writeFileSync(join(cwd, 'credentials'), credentialsSection('default', key) + token, { mode: 0o600 });
-  };
-  useKey(first);
-  const socket = join(cwd, 'disk.sock');
-  const env = {
-    ...programEnvironment,
-    HOME: cwd,
-    AWS_SHARED_CREDENTIALS_FILE: join(cwd, 'credentials'),
-    AWS_ENDPOINT_URL: at.endpoint,
-    AWS_REGION: 'us-east-1',
-    AWS_EC2_METADATA_DISABLED: 'true',
-  };
-  const args = [lockholmMain, 'volume', 'connect', volume, '--socket', socket, '--profile', 'default'];
-  const child = spawn(process.execPath, args, { cwd, env });
-  const exited = once(child, 'close').then(([code]) => code);
-  let notices = '';
-  child.stderr.on('data', (chunk) => {
-    notices += chunk;
-  });
-  await Promise.race([once(child.stdout, 'data'), exited.then(() => assert.fail(notices))]);
-  return {
-    cwd,
-    socket,
-    exited,
-    useKey,
-    /** Waits for a notice, and forgets all notices until then. */
-    async shown(text: string): Promise<void> {
-      await waitFor(`the notice "${text}"`, () => notices.includes(text), { describe: () => notices });
-      notices = '';
-    },
-    forgetNotices(): void {
-      notices = '';
-    },
-    async shell(script: string): Promise<void> {
-      const uri = `nbd+unix:///?socket=${socket}`;
-      const { code, stdout, stderr } = await runShell(script, { cwd, env: { ...env, uri } });
-      assert.equal(code, 0, stdout + stderr + notices);
-    },
-    [Symbol.asyncDispose]: async () => void (child.kill() && (await exited)),
-  };
-}
-
-const OPEN = `
-  mkdir fuse mnt
-  nbdfuse fuse/disk "$uri" > /dev/null 2>&1 &
-  until [ -e fuse/disk ]; do sleep 0.1; done`;
-
-async function mount(at: Deployment, name: string, volume: string, key: Credentials) {
-  const client = await connect(at, name, volume, key);
-  await client.shell(`${OPEN}
-    mkdir expected
-    mkfs.ext4 -q -m 0 fuse/disk 64M
-    mount -o loop,errors=remount-ro fuse/disk mnt`);
-  let files = 0;
-  return {
-    ...client,
-    /** Resolves when a new file is durable on the volume. */
-    write(): Promise<void> {
-      const file = files++;
-      writeFileSync(join(client.cwd, 'expected', `${file}`), randomBytes(300_000));
-      return client.shell(`cp expected/${file} mnt; sync mnt/${file} mnt`);
-    },
-    /** Flushes the file system, and checks it over another connection, so that no cache answers. */
-    async check(owner: Credentials): Promise<void> {
-      // Unmounting would not flush a file system that another test has copied into a mount namespace.
-      await client.shell('mount -o remount,ro mnt');
-      await using reader = await connect(at, `${name}-reader`, volume, owner);
-      await reader.shell(`${OPEN}
-        trap 'umount -l mnt fuse 2> /dev/null || true' EXIT
-        e2fsck -fn fuse/disk
-        mount -o loop,ro fuse/disk mnt
-        diff -r --exclude lost+found '${client.cwd}/expected' mnt`);
-    },
-    async [Symbol.asyncDispose](): Promise<void> {
-      await client[Symbol.asyncDispose]();
-      await client.shell('umount -l mnt fuse 2> /dev/null || true');
-    },
-  };
-}
 
 /** An interruption of the deployment. It calls `write` before it ends the interruption. */
 type Outage = (write: () => Promise<void>) => Promise<unknown>;
@@ -201,7 +47,8 @@ async function runEvents(t: TestContext, at: Deployment, outages: Readonly<Recor
   const [usersVolume, sessionsVolume] = [await newVolume(at, { KmsKeyId }), await newVolume(at)];
   const user = await newUser(at, 'backup');
   let key = await user.newKey();
-  const session = await shortSession(at);
+  await trustPeople(at);
+  const session = await signIn(at, 3600);
   await using ofSession = await mount(at, 'session', sessionsVolume, session);
   await using ofUser = await mount(at, 'user', usersVolume, key);
   const write = async (): Promise<void> => void (await Promise.all([ofUser.write(), ofSession.write()]));
@@ -228,24 +75,19 @@ async function runEvents(t: TestContext, at: Deployment, outages: Readonly<Recor
       () => setStatus('Active'),
     ),
   );
-  await t.test('the session expires', async () => {
-    await waitFor('the expiry', async () =>
-      /Expired/.test((await at.call('sts:GetCallerIdentity', {}, { credentials: session })).text),
-    );
-    await write();
-  });
   await t.test('a script rotates the access key, and deletes the old one at once', async () => {
     const AccessKeyId = key.accessKeyId;
+    const StartTime = Date.now() / 1000;
     key = await user.newKey();
     ofUser.useKey(key);
     await user.iam('DeleteAccessKey', { AccessKeyId });
     // The connection that nbdfuse has open ends with the old key.
     await waitFor(
-      'the revocation of the old key',
+      'the suspension of the old key',
       async () => {
         await write();
-        const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'RevokeConnectionKey' }];
-        return (await send(at, 'cloudtrail:LookupEvents', { LookupAttributes })).includes(AccessKeyId);
+        const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'SuspendConnectionKey' }];
+        return (await send(at, 'cloudtrail:LookupEvents', { LookupAttributes, StartTime })).includes(AccessKeyId);
       },
       { pauseMs: 2000 },
     );

@@ -86,10 +86,10 @@ describe('volume connect', { concurrency: true }, () => {
     client.write('key', processOutput(second));
     await client.shown(`now uses ${second.accessKeyId}`);
     await iam('DeleteAccessKey', { UserName: 'stored', AccessKeyId: first.accessKeyId });
-    const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'RevokeConnectionKey' }];
-    const isRevoked = async () =>
+    const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'SuspendConnectionKey' }];
+    const isSuspended = async () =>
       succeeded(await site.call('cloudtrail:LookupEvents', { LookupAttributes })).includes(first.accessKeyId);
-    await waitFor('the revocation of the old key', isRevoked, IN_TIME);
+    await waitFor('the suspension of the old key', isSuspended, IN_TIME);
     assert.equal(`${await disk.read(0, 4)}`, 'kept');
   });
 
@@ -123,8 +123,8 @@ describe('volume connect', { concurrency: true }, () => {
     });
     await client.shown('now uses');
     await delay(5000);
-    // The profile and the call each ask for a session: at the start, and then at most every 20 seconds.
-    const allowed = 2 * (1 + Math.floor((performance.now() - began) / 20_000));
+    // The command asks for a session at the start, and then at most every 20 seconds.
+    const allowed = 1 + Math.floor((performance.now() - began) / 20_000);
     assert.ok(readFileSync(site.path('brief/runs')).length <= allowed);
   });
 });

@@ -50,6 +50,7 @@ const LONG_FILES = [
   'test/custody-report/set-ups.system.test.ts',
   'test/custody-report/who-can.system.test.ts',
   'test/ebs/holders.system.test.ts',
+  'test/ebs/mounted-credentials.system.test.ts',
   'test/ebs/mounted.system.test.ts',
   'test/ebs/rotation.system.test.ts',
   'test/operator/monitoring/alerts.system.test.ts',
