@@ -131,7 +131,8 @@ test('a client from before the upgrade gets its old key again, and the next acce
 test('a key does not resume when its deleted access key returns, but that access key gets a new key', async (t) => {
   const { rows, ec2, host, checks, checkTwice, attachment } = await withOldKeys(t);
   const call = newCall({ caller: { ...newCall().caller, accessKeyId: 'AKIAROOT' } });
-  const createKey = () => overwriteRow(rows, 'access-key', 'AKIAROOT', { account: FIRST_ACCOUNT, type: 'Root', status: 'Active' });
+  const createKey = () =>
+    overwriteRow(rows, 'access-key', 'AKIAROOT', { account: FIRST_ACCOUNT, type: 'Root', status: 'Active' });
   await createKey();
   const first = await issueKey(ec2, call, await attachment(), undefined);
   const stored = (await rows.get(volumeTable, ROW)) ?? assert.fail();

@@ -118,11 +118,18 @@ async function listed(Subject: string, principal: string): Promise<string | unde
 
 /** Waits until `who-can` lists exactly these principals with suspended keys, which cannot resume. */
 const listsAsWaiting = (Subject: string, names: readonly string[]) =>
-  waitForSuccess('the host to confirm the suspensions', async () => {
-    const question = { Action: 'ec2:AttachVolume', Subject };
-    const { WaitingKeys } = await site.operator<ListAccessResponse>('ListAccess', question);
-    assert.deepEqual(WaitingKeys, names.map((name) => ({ Principal: `${IAM}:${name}`, CanResume: false })));
-  }, IN_TIME);
+  waitForSuccess(
+    'the host to confirm the suspensions',
+    async () => {
+      const question = { Action: 'ec2:AttachVolume', Subject };
+      const { WaitingKeys } = await site.operator<ListAccessResponse>('ListAccess', question);
+      assert.deepEqual(
+        WaitingKeys,
+        names.map((name) => ({ Principal: `${IAM}:${name}`, CanResume: false })),
+      );
+    },
+    IN_TIME,
+  );
 
 /** Resolves once the server has had the time to act on all earlier changes. */
 async function checked(name: string): Promise<void> {
@@ -208,7 +215,14 @@ describe('a change of access', { concurrency: true }, () => {
     assert.ok(!(await isRevoked(volume, suspended)));
     await waitFor('who-can to omit the user', async () => !(await listed(volume, 'user/replaced')), IN_TIME);
     assert.match((await ask()).Notes.join(), /user\/replaced is suspended. It works again/);
-    const { stdout } = await lockholm(['policy', 'who-can', 'ec2:AttachVolume', volume, '--data', site.server().data]);
+    const { stdout } = await lockholm([
+      'policy',
+      'who-can',
+      'ec2:AttachVolume',
+      volume,
+      '--data',
+      site.server().data,
+    ]);
     assert.match(stdout, /user\/replaced is suspended. It works again/);
   });
 
@@ -345,7 +359,8 @@ test('a key waits once its session has ended, until a client replaces it', async
   assert.match(Notes.join(), /is suspended, and never works again/);
 
   // Two clients can share a key, and each can replace it, whatever was issued in between.
-  const replace = async (id: string, key: Connection) => connection(id, await assume('jobs', user), key.identity);
+  const replace = async (id: string, key: Connection) =>
+    connection(id, await assume('jobs', user), key.identity);
   const renewed = await replace(volume, ofRole);
   await replace(volume, renewed);
   assert.ok((await opens(await replace(volume, ofRole))) && !(await opens(ofRole)));

@@ -4,32 +4,14 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { mkdtempDisposable } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
-import {
-  type AnyCall,
-  anyCaller,
-  credentialsIn,
-  element,
-  policyOf,
-  succeeded,
-} from '../support/any-service.ts';
+import { type AnyCall, credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { runShell } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
-import { freeAddress } from '../support/free-address.ts';
-import { NbdClient, WRITE } from '../support/nbd-client.ts';
-import { startNodes } from '../support/nodes.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
-import { fileNeedsOneServer } from '../support/one-server.ts';
-import { waitFor, waitForSuccess } from '../support/polling.ts';
-import { startPostgres } from '../support/postgres.ts';
-import { killProcesses } from '../support/processes.ts';
-import { requirePrograms } from '../support/programs.ts';
-import { startVolumeHost } from '../support/volume-host.ts';
-import { startVolumeSite } from './direct/site.ts';
+import { waitFor } from '../support/polling.ts';
 
 const canMount =
   process.getuid?.() === 0 && existsSync('/dev/fuse') && spawnSync('losetup', ['--find']).status === 0;
@@ -119,7 +101,11 @@ export async function connect(at: Deployment, name: string, volume: string, firs
     writeFileSync(join(cwd, 'credentials'), credentialsSection('default', key) + token, { mode: 0o600 });
   };
   const configure = (settings = '', { endpoint = at.endpoint, region = 'us-east-1' } = {}): void =>
-    writeFileSync(join(cwd, 'config'), `[default]\nendpoint_url = ${endpoint}\nregion = ${region}\n${settings}\n`, { mode: 0o600 });
+    writeFileSync(
+      join(cwd, 'config'),
+      `[default]\nendpoint_url = ${endpoint}\nregion = ${region}\n${settings}\n`,
+      { mode: 0o600 },
+    );
   configure(typeof first === 'string' ? first : '');
   if (typeof first !== 'string') useKey(first);
   const socket = join(cwd, 'disk.sock');
@@ -201,4 +187,3 @@ export async function mount(at: Deployment, name: string, volume: string, key: S
     },
   };
 }
-

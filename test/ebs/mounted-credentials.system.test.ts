@@ -20,7 +20,20 @@ import { fileNeedsOneServer } from '../support/one-server.ts';
 import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startVolumeSite } from './direct/site.ts';
-import { type Credentials, IAM, idToken, mount, newUser, newVolume, PolicyDocument, SIGN_IN, send, signIn, trustPeople, withMounts } from './mount.ts';
+import {
+  type Credentials,
+  IAM,
+  idToken,
+  mount,
+  newUser,
+  newVolume,
+  PolicyDocument,
+  SIGN_IN,
+  send,
+  signIn,
+  trustPeople,
+  withMounts,
+} from './mount.ts';
 
 await fileNeedsOneServer('restarts its server');
 await requirePrograms('bash', 'nbdcopy', 'e2fsck');
@@ -47,7 +60,12 @@ async function mountAsUser(name: string, through = at) {
   const key = await user.newKey();
   const disk = await mount(through, name, await newVolume(at), key);
   await disk.write();
-  return { ...disk, user, key, deleteKey: () => user.iam('DeleteAccessKey', { AccessKeyId: key.accessKeyId }) };
+  return {
+    ...disk,
+    user,
+    key,
+    deleteKey: () => user.iam('DeleteAccessKey', { AccessKeyId: key.accessKeyId }),
+  };
 }
 
 /** Returns whether the server has suspended a key of this credential or volume. */

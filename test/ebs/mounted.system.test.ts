@@ -4,29 +4,16 @@
  * connection.
  */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
-import {
-  type AnyCall,
-  anyCaller,
-  credentialsIn,
-  element,
-  policyOf,
-  succeeded,
-} from '../support/any-service.ts';
-import { runShell } from '../support/documents.ts';
-import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { anyCaller } from '../support/any-service.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { NbdClient, WRITE } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
-import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { waitFor, waitForSuccess } from '../support/polling.ts';
 import { startPostgres } from '../support/postgres.ts';
@@ -34,7 +21,18 @@ import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
 import { startVolumeSite } from './direct/site.ts';
-import { connect, type Deployment, mount, newUser, newVolume, SIGN_IN, send, signIn, trustPeople, withMounts } from './mount.ts';
+import {
+  connect,
+  type Deployment,
+  mount,
+  newUser,
+  newVolume,
+  SIGN_IN,
+  send,
+  signIn,
+  trustPeople,
+  withMounts,
+} from './mount.ts';
 
 await fileNeedsOneServer('starts its own server and nodes');
 await requirePrograms('bash', 'nbdcopy', 'e2fsck', 'postgres');
@@ -87,7 +85,9 @@ async function runEvents(t: TestContext, at: Deployment, outages: Readonly<Recor
       async () => {
         await write();
         const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'SuspendConnectionKey' }];
-        return (await send(at, 'cloudtrail:LookupEvents', { LookupAttributes, StartTime })).includes(AccessKeyId);
+        return (await send(at, 'cloudtrail:LookupEvents', { LookupAttributes, StartTime })).includes(
+          AccessKeyId,
+        );
       },
       { pauseMs: 2000 },
     );
