@@ -64,7 +64,7 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
     ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
-    ...(all.some(({ Kind }) => Kind === 'VolumeDataLost')
+    ...(all.some(({ Kind }) => Kind === 'VolumeDataLost' || (Kind === 'DataDamaged' && !rows.RecoveryMode))
       ? await findVolumeStep(data, decided.acceptVolume)
       : []),
   ];
