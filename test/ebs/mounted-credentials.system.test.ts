@@ -190,6 +190,9 @@ describe('a disk', { ...withMounts, concurrency: true }, () => {
     host.state.isUp = true;
     await disk.shown(WAITS);
     await waitsUntil(disk, () => Object.assign(api.state, { isUp: true }));
+    // The calls that got no answer must not keep the command running.
+    disk.child.kill();
+    await waitFor('the exit', () => disk.child.exitCode !== null);
   });
 });
 

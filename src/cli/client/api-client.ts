@@ -87,6 +87,11 @@ export class ApiClient {
     return new ApiClient(await loadProfile(options, process.env, service), options);
   }
 
+  /** Closes the connections, which fails the calls that are still waiting. */
+  close(): void {
+    this.#agent?.destroy();
+  }
+
   get region(): string {
     return this.#profile.region;
   }

@@ -66,8 +66,9 @@ export class Link {
    */
   static async open(volumeId: string, first: Profile, options: LinkOptions): Promise<Link> {
     const profile = new FollowedProfile(first, options);
-    const { target } = await findTarget(profile.with(first.credentials), volumeId, options);
-    const account = await new ApiClient(profile.with(first.credentials)).fetchAccountId();
+    const api = new ApiClient(profile.with(first.credentials));
+    const { target } = await findTarget(api, volumeId, options);
+    const account = await api.fetchAccountId();
     const sentinel = await dial(target, [nbdGoOption()]).catch((error: unknown) => {
       throw new Failure(
         `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
@@ -75,7 +76,8 @@ export class Link {
         error,
       );
     });
-    return new Link({ volumeId, account, profile, options }, target, sentinel);
+    const { credentials } = first;
+    return new Link({ volumeId, account, profile, options }, { ...target, credentials }, sentinel);
   }
 
   /**
@@ -163,8 +165,11 @@ export class Link {
   #findSuccessor(profile: Profile): Promise<Target | undefined> {
     const { volumeId, account, options } = this.#parts;
     const { identity } = this.#target;
-    const finding = findTarget(profile, volumeId, options, identity).then(
-      ({ target, replaces }) => (target.identity === identity || replaces === identity ? target : undefined),
+    const { credentials } = profile;
+    const api = new ApiClient(profile);
+    const finding = findTarget(api, volumeId, options, identity).then(
+      ({ target, replaces }) =>
+        target.identity === identity || replaces === identity ? { ...target, credentials } : undefined,
       async (error: unknown) => {
         if (!(error instanceof ApiFailure) || error.status >= 500) throw error;
         const { code } = error;
@@ -172,12 +177,12 @@ export class Link {
         if (code === 'IncorrectState') return undefined;
         if (code !== 'InvalidVolume.NotFound') throw error;
         // No other account finds the volume, so only its own account can show that it was deleted.
-        const other = await new ApiClient(profile).fetchAccountId();
+        const other = await api.fetchAccountId();
         if (other === account) return undefined;
         throw new Failure(`The profile is now for account ${other}, but the volume is in ${account}.`);
       },
     );
-    return unlessAborted(finding, AbortSignal.timeout(CALL_MS));
+    return unlessAborted(finding, AbortSignal.timeout(CALL_MS)).finally(() => api.close());
   }
 
   /** Makes new connections use this target, if there is one. Open connections last as long as their key. */
@@ -195,12 +200,11 @@ export class Link {
 
 /** Fetches the volume's address and connection key. `replaces` is what the server has checked. */
 async function findTarget(
-  profile: Profile,
+  api: ApiClient,
   VolumeId: string,
   options: LinkOptions,
   Replaces?: string,
-): Promise<{ readonly target: Target; readonly replaces: string | undefined }> {
-  const api = new ApiClient(profile, options);
+): Promise<{ readonly target: NbdTarget; readonly replaces: string | undefined }> {
   const reply = await api.call(lockholm, 'GetVolumeConnection', { VolumeId, Replaces });
   const target = {
     host: reply.Host ?? withoutBrackets(api.endpoint.hostname),
@@ -208,7 +212,6 @@ async function findTarget(
     ...options.address,
     identity: reply.Identity,
     psk: Buffer.from(reply.PreSharedKey, 'hex'),
-    credentials: profile.credentials,
   };
   return { target, replaces: reply.Replaces };
 }
