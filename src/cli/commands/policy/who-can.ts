@@ -61,10 +61,13 @@ export function registerWhoCan(policy: Command): void {
       print(
         `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${Arn}.`,
       );
-    if (!json)
-      for (const { Principal, CanResume } of WaitingKeys ?? []) print(waitingKeyText(Principal, CanResume));
+    if (!json) printWaitingKeys(WaitingKeys);
     if (IsTruncated) throw new Failure(truncationText(listed));
   });
+}
+
+function printWaitingKeys(keys: model.ListAccessResponse['WaitingKeys'] = []): void {
+  for (const { Principal, CanResume } of keys) print(waitingKeyText(Principal, CanResume));
 }
 
 /** Returns the entries that `who` names, and those that may include that principal. */
