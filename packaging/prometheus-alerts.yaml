@@ -243,9 +243,10 @@ groups:
         annotations:
           summary: The only known copy of an HSM cluster’s secrets is outdated, or is on the machine of the server or of the HSMs,
             so its keys would be lost with that machine.
-          description: The cluster’s owner copies its secrets file to the recovery folder or off the machine, checks the copy with
-            `lockholm key-store drill`, and records it with the command that `lockholm status` shows. The clusters of
-            other tenants are listed there too, but raise no alert.
+          description: The cluster’s owner copies its secrets file off the machine, checks the copy with `lockholm key-store
+            drill`, and records it with the command that `lockholm status` shows. The secrets of on-premises HSMs must
+            stay off the server and its recovery folder. The clusters of other tenants are listed there too, but raise
+            no alert.
       - alert: LockholmHsmReverted
         expr: lockholm_problem{kind="HsmReverted"} == 1
         for: 0m

@@ -24,6 +24,7 @@ after(() => closing.disposeAsync());
 
 let server: Machine;
 let office: Machine;
+let stopServer: () => Promise<void>;
 let stopHost: () => Promise<void>;
 let clusterId = '';
 const INIT =
@@ -89,7 +90,7 @@ describe('a store in the office', { skip }, () => {
       join(server.home, 'lockholm.yaml'),
       'listen: 10.0.0.1:4566\ntls: auto\nconsole-listen: off\nrecovery-folder: safe\nhsm-allow-list: [10.0.9.0/24]\n',
     );
-    await server.start('serve --config lockholm.yaml', /https:\/\/10.0.0.1:4566/);
+    stopServer = await server.start('serve --config lockholm.yaml', /https:\/\/10.0.0.1:4566/);
     await server.run(`lockholm admin wait
       lockholm custody declare --self-hosted yes --jurisdiction DE --provider Acme --provider-jurisdiction US
       lockholm account create --name shop --out shop.join; lockholm login shop.join --trust-sender`);
@@ -105,6 +106,7 @@ describe('a store in the office', { skip }, () => {
       readFileSync(join(server.home, 'lockholm.yaml'), 'utf8'),
       /hsm-allow-list: 10.0.9.0\/24,10.0.0.2$/m,
     );
+    await expectExit(server, 2, 'lockholm admin set hsm-allow-list+=10.0.7.1 hsm-allow-list+=10.0.7.2');
     await office.run(INIT);
     await startHost();
   });
@@ -153,6 +155,7 @@ describe('a store in the office', { skip }, () => {
     ),
     // A user who is not the operator cannot use the server's socket.
     'lockholm key-store drill vault --secrets copy.txt --profile shop --data none',
+    'lockholm key-store drill vault --secrets copy.txt --profile shop --data none --secrets-on elsewhere',
     'lockholm key-store unlock vault --secrets missing.txt --secrets-on elsewhere --profile shop',
     'lockholm hsm unlock --hsm 10.0.0.2:2221 --trust-anchor data/tls/ca.pem',
     `lockholm hsm user list --cluster-id ${clusterId} --trust-anchor data/tls/ca.pem --password-file copy.txt`,
@@ -219,6 +222,17 @@ describe('a store in the office', { skip }, () => {
     assert.match(reply, /ValidationException.*address of the server/);
   });
 
+  test('a cluster from a backup has the same secrets, so the server’s machine refuses them for it too', async () => {
+    const aws = 'aws --profile shop --output text cloudhsmv2';
+    const ready = `${aws} describe-backups --filters clusterIds=${clusterId},states=READY --query 'Backups[0].BackupId'`;
+    await waitFor('a backup', async () => (await office.run(ready)).startsWith('backup-'));
+    const restored = await office.run(
+      `${aws} create-cluster --source-backup-id $(${ready}) --hsm-type hsm2m.medium --subnet-ids subnet-0000000a --query Cluster.ClusterId`,
+    );
+    const restore = `lockholm key-store restore ${restored.trim()} --secrets copy.txt --profile shop`;
+    assert.match(await expectExit(server, 2, restore), /Run the command on 10\.0\.0\.2\./);
+  });
+
   test('if the exposure cannot be recorded, the command continues, prints the record, and exits with 3', async () => {
     const deny =
       '{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"cloudhsm:TagResource","Resource":"*"}}';
@@ -258,5 +272,13 @@ describe('a store in the office', { skip }, () => {
     );
     assert.doesNotMatch(await doctor(), /uses the profile|--profile shop/);
     assert.match(await doctor(), /does not need the access key \w+ of the profile other/);
+  });
+
+  test('beside a stopped server, hsm commands refuse remote HSMs, and the override prints the record', async () => {
+    await stopServer();
+    const info = 'lockholm hsm info --hsm 10.0.0.2:2221 --trust-anchor copy.txt';
+    assert.match(await expectExit(server, 2, info), /server on this machine is not running/);
+    const { output } = await attempt(server, `${info} --cluster-id ${clusterId} --expose-secrets`);
+    assert.match(output, new RegExp(`not recorded.*tag-resource .*${clusterId}.*Value=server`, 's'));
   });
 });

@@ -263,6 +263,23 @@ test('the removal of the old key from the bucket policy is offered again by a la
   assert.ok(!(await bucketPolicy('postponed')).includes(old));
 });
 
+test('the old key leaves the policy of a bucket that never had an object under it', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('unused');
+  await run(
+    `lockholm key rekey unused --key ${old} --yes; aws s3 rm s3://unused/a; lockholm admin storage erase`,
+  );
+  assert.equal((await s3('PUT', '/unused?policy', { body: policyOf(pinTo('unused', old)) })).status, 204);
+  const { code, shown } = await onTerminal(`unused --key ${next}`, () => 'yes');
+  assert.equal(code, 0, shown);
+  const policy = await bucketPolicy('unused');
+  assert.deepEqual(
+    [old, next].map((key) => policy.includes(key)),
+    [false, true],
+    shown,
+  );
+});
+
 test('a bucket moves back to SSE-S3 only after the user has seen who gains access', async () => {
   const old = await createKey();
   await createBucket('returned', old);

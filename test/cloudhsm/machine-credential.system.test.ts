@@ -174,10 +174,20 @@ test('offboarding its creator lists the credential, which works until it is repl
   assert.deepEqual([await isRefused(former), await isRefused(Credential)], [true, false]);
 });
 
-test('a machine that was marked as lost cannot report an address', async () => {
+test('at a new address, another caller keeps the machine’s history only if it has the machine’s key', async () => {
+  const adderAfter = async (more: object) => {
+    ({ Credential } = await add(await signIn('ben'), more));
+    return (await listed())[0].AddedBy.split('/').at(-1);
+  };
+  assert.equal(await adderAfter({ Address: '127.0.0.4' }), 'ana@example.com');
+  assert.equal(await adderAfter({ Address: '127.0.0.5', Key: 'b'.repeat(64) }), 'ben@example.com');
+});
+
+test('a machine that was marked as lost can neither report an address nor read its state', async () => {
   await call(undefined, 'lockholm:MarkHsmMachineLost', { MachineId });
-  const refusal = await asMachine(Credential, 'ReportHsmMachine', {
-    Endpoint: { Address: '127.0.0.2', Port },
-  });
-  assert.equal(refusal.__type, 'MachineMarkedLostException');
+  for (const input of [{ Endpoint: { Address: '127.0.0.2', Port } }, {}])
+    assert.equal(
+      (await asMachine(Credential, 'ReportHsmMachine', input)).__type,
+      'MachineMarkedLostException',
+    );
 });

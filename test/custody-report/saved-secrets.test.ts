@@ -62,6 +62,11 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
     ...more,
   });
 
+async function materialAnswer(who: string, sources = {}) {
+  const { subjects } = await reporter(sources).about(FIRST);
+  return subjects[0]?.rows.find(({ actor }) => actor.id === who)?.cells.M.answer;
+}
+
 const THIEF = 'attacker-with-disk';
 const OPERATORS = ['operator-as-one', 'root', 'hoster'];
 
@@ -119,6 +124,16 @@ test('a former administrator of the server may have kept the secrets', async () 
     }));
   await put(FIRST, { server: 1, elsewhere: 2 });
   assert.equal((await reporter({ declarations }).ask('eve', FIRST)).level, 'not-known');
+  assert.equal(await materialAnswer('eve', { declarations }), 'not-known');
+  await put(FIRST, { elsewhere: 2 });
+  assert.equal(await materialAnswer('eve', { declarations }), 'needs');
+});
+
+test('with the secrets, the server’s provider obtains the keys of HSMs on another machine', async () => {
+  await put(FIRST, { server: 1, elsewhere: 2 });
+  assert.equal(await materialAnswer('hoster'), 'alone');
+  await put(FIRST, { hsms: 1 });
+  assert.equal(await materialAnswer('hoster'), 'needs');
 });
 
 test('secrets in the recovery folder serve its keepers, and a thief only while it is connected', async () => {

@@ -78,8 +78,8 @@ function show(text: Answer['text']): void {
 
 async function inJson(run: () => Promise<Answer>): Promise<void> {
   try {
-    const { data, exitCode = 0 } = await run();
-    printJson({ error_code: exitCode, data });
+    const { data } = await run();
+    printJson({ error_code: process.exitCode ?? 0, data });
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     printJson({ error_code: error.exitCode || EXIT_FAILURE, data: error.message });

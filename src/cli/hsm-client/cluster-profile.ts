@@ -5,6 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
+import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import type { HsmClusters } from '@lockholm/cloudhsm/operator/list-hsm-clusters';
@@ -28,7 +29,7 @@ export interface ClusterProfile {
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
   /** The secrets file that is the only reason why the custody report counts the secrets on a machine. */
-  readonly onlyCopy?: string | undefined;
+  readonly onlyCopy?: { readonly file: string; readonly place: SecretsLocation } | undefined;
   /** For a cluster that was created from a backup, the cluster whose secrets file the user gave for it. */
   readonly sourceClusterId?: string | undefined;
   /** The address of the HSM that holds the user's latest request for approval. It is tried first. */

@@ -13,13 +13,19 @@ import { MODE_TAG } from '../model/tags.ts';
 import { tenantHostsOf } from '../model/tenant-hosts.ts';
 import { certificationOf, hasExpired } from './certificates.ts';
 import { hsmProblem } from './hsm-problem.ts';
-import { machinesWithSecrets } from './saved-secrets.ts';
+import { machinesWithSecrets, withSecretsOf } from './saved-secrets.ts';
 
 /** Returns the API's `Cluster`. Its VPC and security group ids are synthetic. */
-export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster {
+export function describeCluster(
+  cluster: ClusterRecord,
+  host: HsmHosts,
+  family = withSecretsOf(cluster),
+): Cluster {
   const { account, region, id } = cluster;
   const initialized = cluster.initialization !== undefined && cluster.state !== 'INITIALIZE_IN_PROGRESS';
-  const [TenantHosts, SecretsOn] = [tenantHostsOf(cluster), machinesWithSecrets(cluster)];
+  // A cluster from a backup has the secrets of its source, even before it has an HSM.
+  const TenantHosts = cluster.hsms.length > 0 ? tenantHostsOf(cluster) : family.tenantHosts;
+  const SecretsOn = machinesWithSecrets(family);
   return {
     BackupPolicy: 'DEFAULT',
     BackupRetentionPolicy: { Type: 'DAYS', Value: String(cluster.retentionDays) },

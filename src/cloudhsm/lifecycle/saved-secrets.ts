@@ -11,7 +11,8 @@ import {
 } from '@lockholm/base/aws/secrets-tag';
 import type { Tag } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { tagError } from '../errors.ts';
-import type { ClusterRecord } from '../model/cluster.ts';
+import type { ClusterRecord, SecretsHistory } from '../model/cluster.ts';
+import { tenantHostsOf } from '../model/tenant-hosts.ts';
 import { forgetHolder } from './quorum.ts';
 
 /**
@@ -45,6 +46,25 @@ export function recordSecretsTag(
   return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetHolder(cluster)) };
 }
 
-/** Returns the machines that have had the cluster's secrets since they were last declared to be elsewhere. */
-export const machinesWithSecrets = ({ secretsOn = {} }: ClusterRecord): readonly SecretsLocation[] =>
+/** What the clusters of a family have recorded about the secrets that they share. */
+export interface SharedSecrets {
+  readonly secretsOn: SecretsHistory;
+  /** The tenant's machines whose HSMs or backups the secrets open. */
+  readonly tenantHosts: readonly string[];
+}
+
+/** Returns a family's record with that of one more cluster. */
+export function withSecretsOf(cluster: ClusterRecord, family?: SharedSecrets): SharedSecrets {
+  const latest = secretsPlaces.flatMap((place) => {
+    const times = [cluster, family].flatMap((each) => each?.secretsOn?.[place] ?? []);
+    return times.length === 0 ? [] : [[place, Math.max(...times)]];
+  });
+  return {
+    secretsOn: Object.fromEntries(latest),
+    tenantHosts: [...new Set([...(family?.tenantHosts ?? []), ...tenantHostsOf(cluster)])],
+  };
+}
+
+/** Returns the machines that have had the secrets since they were last declared to be elsewhere. */
+export const machinesWithSecrets = ({ secretsOn }: SharedSecrets): readonly SecretsLocation[] =>
   (['server', 'hsms'] as const).filter((place) => (secretsOn[place] ?? 0) > (secretsOn.elsewhere ?? 0));

@@ -53,15 +53,15 @@ export interface HeldCredential {
   readonly credential: MachineCredential;
 }
 
-/** Returns the credentials of an account's machines. Rejects with RowError if a row is damaged. */
+/** Returns the usable credentials of an account's machines. Rejects with RowError if a row is damaged. */
 export async function listMachineCredentials(
   rows: Rows,
   account: string,
 ): Promise<readonly HeldCredential[]> {
   const machines = await Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
   return machines.flatMap((machine) => {
-    const { credential } = machine.value;
-    return credential === undefined ? [] : { machine, credential };
+    const { credential, markedLost } = machine.value;
+    return credential === undefined || markedLost !== undefined ? [] : { machine, credential };
   });
 }
 

@@ -26,8 +26,8 @@ export interface TenantMachine {
    */
   readonly zones: readonly string[];
   /**
-   * The ARN of the caller that added the machine. If another caller changes its address, that counts as a new
-   * addition. `added` is the time of the addition, in milliseconds since the epoch.
+   * The ARN of the caller that added the machine. If another caller changes its address and its key, that
+   * counts as a new addition. `added` is the time of the addition, in milliseconds since the epoch.
    */
   readonly addedBy: string;
   readonly added: number;

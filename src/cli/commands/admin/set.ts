@@ -54,6 +54,8 @@ type Change = ReturnType<typeof parseChange>;
  * users could read a proxy's password in the file.
  */
 function validateChanges(path: string, isNewFile: boolean, changes: readonly Change[]): Settings {
+  if (changes.filter(({ key }) => key === 'hsm-allow-list').length > 1)
+    throw new Failure('Name hsm-allow-list once, and separate its networks with commas.', EXIT_USAGE);
   const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
   if (!isNewFile) flags.config = path;
   const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));

@@ -22,7 +22,7 @@ export async function offerAutomaticUnlock(
   const who =
     TenantHosts === undefined
       ? 'the server’s operator, its hosting provider and anyone who steals the HSMs’ machine'
-      : `anyone who steals the machine ${TenantHosts.join(' or ')}, or copies its disk,`;
+      : `anyone who steals the machine ${TenantHosts.join(' or ')}, or can copy its disk, such as a company that hosts it,`;
   printNotice(
     'After a reboot, the keys cannot be used until you unlock the HSMs.\n' +
       `With automatic unlock, they come back unattended, but ${who} can obtain the keys.`,

@@ -9,7 +9,7 @@ import { onTenantHosts } from '@lockholm/base/text/hsm-commands';
 import { expiryOf } from '@lockholm/keys/hsm/protocol/chain';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
-import { commandLine } from '../../client/command-line.ts';
+import { commandLine, type Target } from '../../client/command-line.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';
 import { expiryText, expiryWarning } from '../../hsm-client/certificate-expiry.ts';
 import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
@@ -49,7 +49,12 @@ export function registerList(keyStore: Command): void {
             ...(cluster
               ? problemsOf(
                   cluster,
-                  commandLine(options, 'key-store', 'unlock', store.CustomKeyStoreName ?? ''),
+                  commandLine(
+                    cluster.TenantHosts ? withoutData(options) : options,
+                    'key-store',
+                    'unlock',
+                    store.CustomKeyStoreName ?? '',
+                  ),
                   expires,
                 )
               : []),
@@ -61,6 +66,9 @@ export function registerList(keyStore: Command): void {
     );
   });
 }
+
+/** Returns the target of a command for another machine, which has its own data folder. */
+const withoutData = ({ data: _, ...target }: Target): Target => target;
 
 /**
  * Returns the account's HSM clusters, except deleted ones, or undefined if the caller may not list them. They
@@ -90,10 +98,11 @@ function problemsOf(
   unlock: string,
   expires = Infinity,
 ) {
+  const renewal = expiryWarning(expires, ClusterId);
   const { length: locked } = Hsms.filter(({ StateCode }) => StateCode === 'LOCKED');
   return [
     locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${onTenantHosts(unlock, TenantHosts)}`,
     locked === 0 && expires > Date.now() && StateMessage,
-    expiryWarning(expires, ClusterId),
+    renewal && onTenantHosts(renewal, TenantHosts),
   ];
 }

@@ -15,13 +15,13 @@ import { isLocal } from '../../hsm-client/secrets-location.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../../terminal/options.ts';
 
-/** Adds `--secrets-on` and `--expose-secrets`. They MUST directly follow `--secrets`, to which the help text refers. */
+/** Adds `--secrets-on` and `--expose-secrets`. */
 export const addLocationOptions = optionGroup((command) =>
   addExposeOption(
     command.addOption(
       new Option(
         '--secrets-on <machine>',
-        'the machine that stores the secrets folder, for the custody report (default: detected)',
+        'the machine on which this command handles the secrets, for the custody report (default: detected)',
       ).choices(secretsLocations),
     ),
   ),

@@ -11,6 +11,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
+import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { syncFolder } from '@lockholm/base/files/durable-file';
 import { assertDefined } from '@lockholm/base/ids';
@@ -177,7 +178,7 @@ async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm
   );
   // Tag the cluster with the location of the secrets before writing them, so that an interruption cannot
   // leave secrets that the custody report omits.
-  const isOnlyCopy = await recordLocation(setup, reader, parseAddress(hsms[0] ?? '').host);
+  const place = await recordLocation(setup, reader, parseAddress(hsms[0] ?? '').host);
   await writePrivateFile(anchorPath(clusterId), anchor);
   const recoveryKey = await findRecoveryKey(folder);
   const password = randomPassword();
@@ -195,26 +196,26 @@ async function createProfile(setup: Setup, { Hsms = [], Certificates }: cloudhsm
     host,
     passwordFile: file,
     unlockCodeFile: file,
-    onlyCopy: isOnlyCopy ? file : undefined,
+    onlyCopy: place && { file, place },
     isActivating: true,
   });
 }
 
-/** Returns whether the custody report counts the secrets on this machine until the user removes them. */
+/** Returns the machine on which the custody report counts the secrets until the user removes them, if any. */
 async function recordLocation(
   { api, clusterId, options, folder }: Setup,
   { isExposed }: SecretsReader,
   hsm: string,
-): Promise<boolean> {
+): Promise<SecretsLocation | undefined> {
   const server = await findServerKeeping(folder.path, api, options.data);
   if (server !== undefined) await recordRecoveryFolder(api, clusterId, server);
-  if (server !== undefined || isExposed) return false;
+  if (server !== undefined || isExposed) return undefined;
   const machine = options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, hsm));
   // The recovery folder of a tenant's host counts as a copy elsewhere, and also as being on that machine
   // until the tenant has disconnected it.
   if (folder.outlastsHost) await tagSecrets(api, clusterId, 'elsewhere');
   await tagSecrets(api, clusterId, machine);
-  return machine !== 'elsewhere';
+  return machine === 'elsewhere' ? undefined : machine;
 }
 
 /**

@@ -3,11 +3,10 @@
 import { HSM_PASSWORD } from '@lockholm/settings/hsm-variables';
 import type { TaskOptions } from '../../client/task.ts';
 import { ADMIN } from '../../hsm-client/cluster-profile.ts';
-import { addExposeOption } from '../../hsm-client/expose-option.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { PIN_HELP } from '../hsm/device/login.ts';
-import { addMachineOptions } from './machine-options.ts';
+import { addLocationOptions, addMachineOptions } from './machine-options.ts';
 
 const PASSWORD_HELP = `a file with the administrator’s password, or - to read a line from standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
 
@@ -15,9 +14,11 @@ const PASSWORD_HELP = `a file with the administrator’s password, or - to read 
 export const USER_HELP = `the name of an HSM administrator (default: ${ADMIN})`;
 
 export const addAdminOptions = optionGroup((command) =>
-  addExposeOption(command)
-    .option('--user <name>', 'the name of the HSM administrator', ADMIN)
-    .option('--password-file <file>', PASSWORD_HELP),
+  addLocationOptions(
+    command
+      .option('--user <name>', 'the name of the HSM administrator', ADMIN)
+      .option('--password-file <file>', PASSWORD_HELP),
+  ),
 );
 
 export const addClusterOptions = optionGroup((command) =>

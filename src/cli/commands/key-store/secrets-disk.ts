@@ -31,9 +31,9 @@ export async function recordCopy(
 ): Promise<void> {
   const path = resolve(file);
   const { SecretsOn = [] } = await describeCluster(api, clusterId);
-  const wasOnlyCopy = (await readClusterProfile(clusterId))?.onlyCopy === path;
+  const wasOnlyCopy = (await readClusterProfile(clusterId))?.onlyCopy?.file === path;
   const isOnlyCopy = SecretsOn.every((each) => each === place && wasOnlyCopy);
-  await updateClusterProfile(clusterId, { onlyCopy: isOnlyCopy ? path : undefined });
+  await updateClusterProfile(clusterId, { onlyCopy: isOnlyCopy ? { file: path, place } : undefined });
   await tagSecrets(api, clusterId, place);
 }
 
@@ -48,7 +48,7 @@ export async function offerToAwaitDisconnection(
   clusterId: string,
   options: TaskOptions,
 ): Promise<boolean> {
-  const file = (await readClusterProfile(clusterId))?.onlyCopy;
+  const { file, place } = (await readClusterProfile(clusterId))?.onlyCopy ?? {};
   if (file === undefined || !isInteractive(options) || !isOnOwnDisk(file, options.data)) return false;
   const isConnected = watchDisk(file);
   printNotice(`While the disk of ${file} is connected, anyone who steals this machine can obtain the keys.`);
@@ -58,7 +58,7 @@ export async function offerToAwaitDisconnection(
     return false;
   showStep('Unmount the disk, and take it away. Waiting');
   if (!(await waitUnlessInterrupted(() => !isConnected()))) return false;
-  if (((await describeCluster(api, clusterId)).SecretsOn?.length ?? 0) > 1) return false;
+  if ((await describeCluster(api, clusterId)).SecretsOn?.some((each) => each !== place)) return false;
   await tagSecrets(api, clusterId, 'elsewhere');
   await updateClusterProfile(clusterId, { onlyCopy: undefined });
   printNotice('The disk is disconnected, and the custody report has recorded that.');

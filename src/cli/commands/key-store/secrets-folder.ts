@@ -21,7 +21,7 @@ import { callOperator } from '../../client/operator-client.ts';
 import { isSameMachine } from '../../hsm-client/own-host.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { isLocal, tagSecrets } from '../../hsm-client/secrets-location.ts';
-import { isAtServerAddress, requireOverride } from '../../hsm-client/secrets-reader.ts';
+import { isAtServerAddress, requireOverride, runItOn } from '../../hsm-client/secrets-reader.ts';
 import { layoutFor } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import {
@@ -145,10 +145,7 @@ export async function prepareSecretsFolder(api: ApiClient, options: ClusterOptio
     host === undefined &&
     (server !== undefined || (await isAtServerAddress(api, options)))
   )
-    requireOverride(
-      ownHosts.map(({ Address }) => Address),
-      options,
-    );
+    requireOverride(runItOn(ownHosts.map(({ Address }) => Address)), options);
   const ownServer = server && (await isOperators(api, server)) ? server : undefined;
   const isAtRisk = server !== undefined || (await isReplacedByRestore(api, options, listing));
   const path = resolve(options.secrets ?? findDefault(host ?? ownServer, isAtRisk));

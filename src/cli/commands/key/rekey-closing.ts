@@ -47,7 +47,7 @@ export function oldCopiesLines(copies: OldCopies, bucket: string, options: Optio
     ...indent([...Exposures, ALREADY_COPIED]),
     ...(Steps.length === 0 ? [] : ['On the server, the operator must run:', ...indent(steps)]),
     ...(Better.length === 0
-      ? ['The custody report’s answers for this bucket stay as they are.']
+      ? ['That alone changes no answer of the custody report.']
       : [`${whenGone(copies)}, the custody report’s answers change:`, ...indent(Better.map(answerLine))]),
     'To check:',
     ...indent([ask]),

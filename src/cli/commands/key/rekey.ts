@@ -88,19 +88,26 @@ async function rekey(name: string, options: Options): Promise<void> {
     throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
   if (!isComplete(result)) process.exitCode = EXIT_INCOMPLETE;
   // After the move, the preview reports what remains to do.
-  const after = key !== undefined && isComplete(result) ? await fetchPreview(name, key, options) : undefined;
+  const isMoved = key !== undefined && isComplete(result);
+  const after = isMoved ? await fetchPreview(name, key, options).catch(ignoreOutage) : undefined;
   if (options.json) return printJson({ ...result, Preview: preview, OldCopies: after?.OldCopies });
   printLines([
     ...rekeyLines(result),
     ...(preview && request.query.prefix === '' ? [terraformLine(preview)] : []),
   ]);
-  if (after) await narrowPolicy(after, options);
+  // Only the first preview knows a former default key under which no object was stored.
+  if (isMoved && preview) await narrowPolicy(after?.LaterChanges.length ? after : preview, options);
   if (after?.OldCopies) printLines(oldCopiesLines(after.OldCopies, request.bucket, options));
   else if (Rekeyed > 0)
     printLines([
       'The database and backups still have copies under the old material. To see what they expose:',
       `  ${commandLine(options, 'custody', 'report', `s3://${request.bucket}`)}`,
     ]);
+}
+
+/** The move is finished, so its result is printed even if the server has stopped answering. */
+function ignoreOutage(error: unknown): undefined {
+  if (!(error instanceof Failure)) throw error;
 }
 
 /** Prints the space that the server's backup will need, if the server has a backup. */

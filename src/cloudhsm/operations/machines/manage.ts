@@ -3,6 +3,7 @@
  * ListHsmMachines, MarkHsmMachineLost and RemoveHsmMachine. They belong to the `lockholm` service.
  */
 
+import { hash, timingSafeEqual } from 'node:crypto';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError, validationError } from '@lockholm/base/errors';
 import { encodeBinding } from '@lockholm/keys/engine/protocol/binding';
@@ -82,9 +83,12 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
     const credential = CreateCredential ? createCredential(rowId, call) : undefined;
     // A change of address by another caller counts as a new addition, so that the custody report names who
-    // gave the address.
+    // gave the address. A caller that has the machine's key speaks for that same machine.
     const isKnown =
-      stored !== undefined && (stored.value.host === host || stored.value.addedBy === caller.arn);
+      stored !== undefined &&
+      (stored.value.host === host ||
+        stored.value.addedBy === caller.arn ||
+        (await hasKey(stored.value, Key, engine)));
     const { credential: _ended, ...kept }: Partial<TenantMachine> = isKnown ? stored.value : {};
     const machine: TenantMachine = {
       account,
@@ -114,6 +118,14 @@ export const addHsmMachine = operation('AddHsmMachine', {
   },
 });
 
+async function hasKey(machine: TenantMachine, key: string, engine: Engine): Promise<boolean> {
+  const { password } = await engine.call('openStoreCredential', {
+    binding: encodeBinding(bindingOf(machine)),
+    token: Buffer.from(machine.token, 'base64'),
+  });
+  return timingSafeEqual(hash('sha256', password, 'buffer'), hash('sha256', key, 'buffer'));
+}
+
 /**
  * Describes the calling machine, and updates its address. Only `machineAuthenticator` authenticates this
  * operation, so no policy applies.
@@ -129,9 +141,9 @@ export const reportHsmMachine = operation('ReportHsmMachine', {
     // The credential may have ended since it was authenticated. If it ends later, the commit conflicts.
     if (stored?.value.credential === undefined || stored.value.credential.id !== accessKeyId)
       throw unrecognized();
+    refuseLost(stored.value);
     if (Endpoint === undefined) return { Machine: await describeMachine(stored.value, cloudHsm) };
     const { Address: host, Port: port } = Endpoint;
-    refuseLost(stored.value);
     requireAllowed(host, cloudHsm);
     // Such an address would make the custody report count the machine as the operator's, permanently.
     if (!stored.value.wasOnServer && cloudHsm.host.isServerAddress(host))

@@ -128,3 +128,17 @@ export function savedSecretsExposures(
       .map((fact) => ({ ...fact, basis: recorded('store') }));
   });
 }
+
+/** Returns the `ever` facts of a secret for the parties with access to the server's disks since `from`. */
+export const serverExposures = (
+  { accessPeriods, machine }: ExposureContext,
+  secret: string,
+  from: number,
+  entry: string,
+): readonly Fact[] =>
+  exposures(
+    secret,
+    [periodOf(from, undefined, entry)],
+    accessPeriods,
+    (period) => accessToHsmHost(period, [machine.host], machine.host).disks,
+  );

@@ -41,7 +41,7 @@ import { claimsOf, kmsUser } from '../shared/holdings.ts';
 import type { ExposureContext } from '../shared/material-exposures.ts';
 import { buildFacts } from '../shared/party-facts.ts';
 import { deviceFacts, isInHardware } from './device.ts';
-import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
+import { hsmExposures, savedSecretsExposures, serverExposures } from './hsm-exposures.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import { type OtherAccounts, sharingFacts } from './shared-backup-facts.ts';
@@ -86,6 +86,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...(isHardware(context, holding) ? [] : hsmExposures(context, holding)),
     ...placesOfSecrets(context, cluster).flatMap((saved) => savedSecretsFacts(context, holding, saved)),
     ...secretExposures,
+    ...admissionExposures(context, holding),
   ];
 }
 
@@ -201,6 +202,17 @@ function savedSecretsFacts(
         })
       : []),
   ];
+}
+
+/** Returns the `ever` facts of those who once ran a server with the secrets, and could admit an HSM then. */
+function admissionExposures(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
+  const { cluster } = holding;
+  const { host: server } = context.machine;
+  const wereOnServer = placesOfSecrets(context, cluster).some(({ host }) => host === server);
+  const hasRemoteHsm = cluster.members.some((member) => hostOf(context, member.host) !== server);
+  return wereOnServer && hasRemoteHsm && cluster.open !== undefined
+    ? serverExposures(context, storedSecret(holding), cluster.open.from, cluster.id)
+    : [];
 }
 
 /**

@@ -37,17 +37,20 @@ export async function findOldCopies(
   // A rewrapped object keeps its data key, so erasing its old copies does not end the exposure.
   const withoutCopies = { ...found, earlier: found.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [] };
   const after = await collectEvidence(sources, collector, withoutCopies);
+  // While the source of a copy is under the old key, neither the erasure nor a date changes an answer.
+  const sourceMoves = isOnServer ? moveSources(found) : [];
+  const willEnd = !removal.isCountedForGood && sourceMoves.length === 0;
   return {
     Exposures: [
-      ...(isOnServer ? [IN_DATABASE, ...moveSources(found)] : []),
+      ...(isOnServer ? [IN_DATABASE, ...sourceMoves] : []),
       ...describeBackups([...backups], (backup) => endOfCopies(backup, Math.min(lastStored, now), now)),
     ],
     Steps: [
       ...(isOnServer ? [ERASE_COMMAND] : []),
       ...removal.steps.filter((step) => step !== removal.waiting?.step),
     ],
-    Date: removal.isCountedForGood ? undefined : removal.waiting?.date,
-    Better: removal.isCountedForGood ? [] : betterAnswers(found, collected, after),
+    Date: willEnd ? removal.waiting?.date : undefined,
+    Better: willEnd ? betterAnswers(found, collected, after) : [],
   };
 }
 
