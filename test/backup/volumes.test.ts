@@ -6,7 +6,8 @@ import { readdir } from 'node:fs/promises';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { verifyChanges } from '../../src/backup/verify/volume-changes.ts';
-import { captureTable, manifestCopy } from '../../src/backup/volumes/capture.ts';
+import { walkBlocks } from '../../src/backup/volumes/block-walk.ts';
+import { captureTable, isDifferential, Manifest, manifestCopy } from '../../src/backup/volumes/capture.ts';
 import { restoreVolumes } from '../../src/backup/volumes/restore.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
@@ -33,6 +34,74 @@ test('a differential capture hashes only the changed blocks and their former ver
   images.set(A, 'aXc');
   assert.equal(await count('hashStored', drain), 2);
   assert.equal(await count('hashStored', () => captures.take(true)), 3, 'a full one verifies all');
+});
+
+for (const [when, busy] of [
+  ['before its turn', A],
+  ['while it is taken', B],
+] as const)
+  test(`a full capture keeps the good hashes if a differential capture is replaced ${when}`, async () => {
+    const { captures, images, manifests, answers, volumes, drain } = await setUp([A, B]);
+    const { clone, readManifest } = answers;
+    answers.remove = async ({ id }) => images.delete(id) && manifests.delete(id);
+    answers.readManifest = (request) =>
+      manifests.has(request.id) ? readManifest(request) : Promise.reject(gone);
+    images.set(B, 'Xyz');
+    await drain();
+    answers.clone = async (request) => {
+      if (request.source !== busy) return clone(request);
+      answers.clone = clone;
+      images.set(B, 'XYz');
+      await volumes.round(ignore);
+      await setImmediate();
+      // All images that share the last block have its damage.
+      for (const [id, blocks] of images) images.set(id, blocks.replace('z', '?'));
+      return clone(request);
+    };
+    assert.deepEqual((await captures.take(true)).failed, []);
+    const full = (await captures.list()).findLast((each) => each.disk === B && !isDifferential(each));
+    assert.equal((await captures.readManifest(full ?? assert.fail()))?.get(2), hash('sha256', 'z'));
+
+    await captures.drop([]);
+    await setImmediate();
+    assert.equal(manifests.size, (await captures.list()).length, 'the replaced capture is removed later');
+  });
+
+test('a stop does not wait until a full capture has read the unchanged blocks', async () => {
+  const { captures, images, answers, count, drain } = await setUp([A], 'a'.repeat(100));
+  const { hashStored } = answers;
+  const reading = Promise.withResolvers<void>();
+  answers.hashStored = (request) => {
+    reading.resolve();
+    return setImmediate().then(() => hashStored(request));
+  };
+  images.set(A, `${'a'.repeat(99)}X`);
+  const taking = captures.take(true);
+  await reading.promise;
+  assert.equal(await count('hashStored', drain), 2, 'it still verifies and hashes the changed block');
+  assert.deepEqual((await taking).captured, [A]);
+  assert.equal(await count('hashStored', () => captures.take(true)), 100);
+});
+
+test('the search for copied damage does not fail if a capture is replaced meanwhile', async () => {
+  const { captures, images, answers } = await setUp();
+  const { listChanges } = answers;
+  images.set(A, 'Xbc');
+  for (const intact of [0, 1, 2, 3]) {
+    let calls = 0;
+    answers.listChanges = (request) => (calls++ < intact ? listChanges(request) : Promise.reject(gone));
+    assert.deepEqual(await captures.listDamaged(), []);
+  }
+});
+
+test('the scrub lets other work run while it skips the blocks of a large capture', async () => {
+  const { captures, host } = await setUp();
+  const [{ cursor = '' } = {}] = await Array.fromAsync(captures.walkBlocks(undefined));
+  // Each entry has the index 0x01010101, which is before the cursor.
+  captures.blocks.findManifest = async () => new Manifest(Buffer.alloc(36 * 500_000, 1));
+  const walk = walkBlocks(captures, host as never, cursor.replace(/\d+$/, `${2 ** 25}`));
+  assert.equal(await Promise.race([walk.next(), setImmediate('other work')]), 'other work');
+  await walk.return(undefined);
 });
 
 test('the scrub reads a block once, however many captures share it, and resumes at its cursor', async () => {
