@@ -67,15 +67,11 @@ interface CaptureChain {
 }
 
 /**
- * The state of one pass over all disks. `own` has a disk's captures, `last` its newest full capture, and
- * `full` the full captures of all disks, each as before the pass.
+ * The state of one pass over all disks. `last` is a disk's newest full capture, `full` has the full captures
+ * of all disks, and `byDisk` all captures, each as before the pass.
  */
 interface Pass {
-  readonly disks: readonly {
-    readonly disk: Disk;
-    readonly own: readonly Capture[];
-    readonly last: Capture | undefined;
-  }[];
+  readonly disks: readonly { readonly disk: Disk; readonly last: Capture | undefined }[];
   readonly full: readonly Capture[];
   readonly byDisk: ReadonlyMap<string, readonly Capture[]>;
   /** The newest full capture of each pool, the group of disks that share a data key and can share blocks. */
@@ -105,8 +101,8 @@ export class Captures {
    * a new volume has a queue of its own.
    */
   readonly #queues = { first: new TaskQueue(), renewals: new TaskQueue() };
-  /** The ids of the captures that have an image, and no row yet. */
-  readonly #unfinished = new Set<string>();
+  /** The ids of the captures that have no row yet, each with the earlier captures that it still reads. */
+  readonly #unfinished = new Map<string, readonly Capture[]>();
 
   constructor(parts: CapturesParts) {
     this.#parts = parts;
@@ -153,13 +149,13 @@ export class Captures {
       const pass = await this.#takeFirst();
       const { full, captured, failed } = pass;
       const current = new Set<Capture>();
-      for (const { disk, own, last } of pass.disks) {
+      for (const { disk, last } of pass.disks) {
         if (last === undefined) continue;
         const isDue = async () =>
           disk.kind === 'volume'
             ? renew || this.#parts.clock.now() - last.time >= DAY_MS
             : renew && pass.isHostUp && !(await this.readManifest(last));
-        if (!(await this.#takeIfDue(pass, disk, own, isDue))) current.add(last);
+        if (!(await this.#takeIfDue(pass, disk, isDue))) current.add(last);
       }
       return { obsolete: full.filter((each) => !current.has(each)), failed, captured };
     });
@@ -195,8 +191,8 @@ export class Captures {
         ? disks.flatMap(({ own }) => own.filter((each) => !isDifferential(each)))
         : full;
       const pass: Pass = { disks, full: known, byDisk, byPool, captured: [], failed: [], isHostUp: true };
-      for (const { disk, own, last } of disks)
-        if (last === undefined) await this.#takeIfDue(pass, disk, own, async () => true);
+      for (const { disk, last } of disks)
+        if (last === undefined) await this.#takeIfDue(pass, disk, async () => true);
       return pass;
     });
   }
@@ -205,18 +201,13 @@ export class Captures {
    * Takes a full capture if `isDue`. Returns whether the earlier captures of the disk are obsolete, because
    * it has a new one or was deleted.
    */
-  async #takeIfDue(
-    pass: Pass,
-    disk: Disk,
-    own: readonly Capture[],
-    isDue: () => Promise<boolean>,
-  ): Promise<boolean> {
+  async #takeIfDue(pass: Pass, disk: Disk, isDue: () => Promise<boolean>): Promise<boolean> {
     try {
       const isWanted = await isDue();
       // Fail at once if the host is down. Waiting for it once for each disk would delay the backup of the
       // keys.
       if (isWanted && !pass.isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
-      if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, own, pass));
+      if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, pass));
       pass.captured.push(disk.id);
       return isWanted;
     } catch (error) {
@@ -345,9 +336,11 @@ export class Captures {
     if (unused.length === 0 || !(await mayRemove())) return;
     // Check again that there is no row, because another node may have completed its capture meanwhile. The
     // commit also fails if this node no longer leads.
-    for (const id of unused)
-      if (await rows.commit(captureTable.expectAbsent(id)).then(() => true, ignoreConflict))
-        await host.call('remove', { id });
+    for (const id of unused) {
+      const hasNoRow = await rows.commit(captureTable.expectAbsent(id)).then(() => true, ignoreConflict);
+      const isInUse = this.#unfinished.values().some((known) => known.some((each) => each.id === id));
+      if (hasNoRow && !isInUse) await host.call('remove', { id });
+    }
   });
 
   /**
@@ -371,16 +364,20 @@ export class Captures {
   /**
    * Takes a full capture. If the disk has no capture yet, hashes are reused from the captures of the disk that
    * it was made from, or else from another capture in its pool.
+   *
+   * A pass can take hours, while differential captures replace each other. Without the hashes of the newest
+   * one, damage would pass for content. So the captures are listed again, and `#freeze` keeps their images.
    */
-  #takeFull(disk: Disk, own: readonly Capture[], { byPool, byDisk }: Pass): Promise<Capture> {
-    const isFirst = own.length === 0;
-    const source = isFirst ? byDisk.get(disk.snapshotId ?? disk.volumeId ?? '') : own;
+  async #takeFull(disk: Disk, { byPool, byDisk }: Pass): Promise<Capture> {
+    const isFirst = !byDisk.has(disk.id);
+    const sourceId = isFirst ? (disk.snapshotId ?? disk.volumeId ?? '') : disk.id;
+    const source = byDisk.has(sourceId) ? (await this.list()).filter((each) => each.disk === sourceId) : [];
     const related = byPool.get(disk.pool);
     const fallback = related ? [related] : [];
-    const known = !isFirst || source?.[0]?.pool === disk.pool ? newestOf(source) : fallback;
+    const known = !isFirst || source[0]?.pool === disk.pool ? newestOf(source) : fallback;
     // A first capture replaces no good copy, and should not have to read all that its source has.
     const verify = isFirst ? undefined : ({ scope: 'all', blocks: this.blocks } as const);
-    return this.#freeze(disk, own, { known, verify }, async (capture) => {
+    return this.#freeze(disk, isFirst ? [] : source, { known, verify }, async (capture) => {
       await retryConflicts(async () => this.#parts.rows.commit(await this.#insert(capture)));
       return capture;
     });
@@ -407,10 +404,10 @@ export class Captures {
     commit: (capture: Capture, manifest: Manifest) => Promise<T>,
   ): Promise<T> {
     const { host, clock, signal } = this.#parts;
-    await this.check.requireIntact(disk, [disk.id, ...own.slice(-1).map(({ id }) => id)]);
     const id = CAPTURE_PREFIX + randomUUID();
-    this.#unfinished.add(id);
+    this.#unfinished.set(id, sources.known);
     try {
+      await this.check.requireIntact(disk, [disk.id, ...own.slice(-1).map((each) => each.id)]);
       // The manifest comes first, so that `drop` finds the image after a crash.
       await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
       // The newest capture must sort last, even if the clock was set back.
