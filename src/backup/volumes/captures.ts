@@ -103,6 +103,8 @@ export class Captures {
   readonly #queues = { first: new TaskQueue(), renewals: new TaskQueue() };
   /** The ids of the captures that have no row yet, each with the earlier captures that it still reads. */
   readonly #unfinished = new Map<string, readonly Capture[]>();
+  /** The number of calls of `idle` that are waiting. */
+  #waiting = 0;
 
   constructor(parts: CapturesParts) {
     this.#parts = parts;
@@ -119,7 +121,7 @@ export class Captures {
   /** Returns the volumes that get no capture, because a write has copied a damaged block. */
   async listDamaged(): Promise<readonly VolumeLoss[]> {
     const { rows, host } = this.#parts;
-    const verify = { scope: 'changed', blocks: this.blocks } as const;
+    const verify = { blocks: this.blocks };
     const byDisk = Map.groupBy(await this.list(), ({ disk }) => disk);
     const losses: VolumeLoss[] = [];
     for (const disk of await listDisks(new IntactRows(rows))) {
@@ -166,9 +168,15 @@ export class Captures {
     return this.#takeFirst();
   }
 
-  /** Resolves when the calls of `take` so far have ended. */
-  idle(): Promise<void> {
-    return this.#queues.renewals.idle();
+  /**
+   * Resolves when the calls of `take` so far have ended. Meanwhile they do not verify unchanged blocks, because
+   * a stop cannot wait for that. Those blocks keep their hashes, so no damage passes for content.
+   */
+  async idle(): Promise<void> {
+    this.#waiting += 1;
+    await this.#queues.renewals.idle().finally(() => {
+      this.#waiting -= 1;
+    });
   }
 
   /** Begins a pass, and takes a full capture of each disk that has none. */
@@ -251,11 +259,7 @@ export class Captures {
   ): Promise<DifferentialCapture> {
     const { rows } = this.#parts;
     const replaced = own.filter(isDifferential);
-    const sources = {
-      known: newestOf(own),
-      base,
-      verify: { scope: 'changed', blocks: this.blocks },
-    } as const;
+    const sources = { known: newestOf(own), base, verify: { blocks: this.blocks } };
     return this.#freeze(volume, own, sources, async (frozen, manifest) => {
       const hourly = listHourly(base, replaced.at(-1), frozen.time);
       const capture = { ...frozen, base: base.id, ...(hourly.length > 0 && { hourly }) };
@@ -376,7 +380,7 @@ export class Captures {
     const fallback = related ? [related] : [];
     const known = !isFirst || source[0]?.pool === disk.pool ? newestOf(source) : fallback;
     // A first capture replaces no good copy, and should not have to read all that its source has.
-    const verify = isFirst ? undefined : ({ scope: 'all', blocks: this.blocks } as const);
+    const verify = isFirst ? undefined : { blocks: this.blocks, includesUnchanged: () => this.#waiting === 0 };
     return this.#freeze(disk, isFirst ? [] : source, { known, verify }, async (capture) => {
       await retryConflicts(async () => this.#parts.rows.commit(await this.#insert(capture)));
       return capture;

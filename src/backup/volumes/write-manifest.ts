@@ -19,10 +19,11 @@ import {
 } from './capture.ts';
 import type { StoredBlocks } from './stored-blocks.ts';
 
-/** Which blocks of an earlier capture to compare with its manifest: all, or those that have changed since. */
+/** Compares the blocks of an earlier capture that have changed since with its manifest. */
 interface Verification {
-  readonly scope: 'all' | 'changed';
   readonly blocks: StoredBlocks;
+  /** While this returns true, the unchanged blocks are compared too. */
+  readonly includesUnchanged?: () => boolean;
 }
 
 export interface ManifestSources {
@@ -102,14 +103,14 @@ async function findInherited(
   host: VolumeCalls,
   id: string,
   { capture, hashOf, isChanged }: Earlier,
-  { scope, blocks }: Verification,
+  { blocks, includesUnchanged }: Verification,
   signal?: AbortSignal,
 ): Promise<boolean> {
   let isInherited = false;
-  for await (const page of listPages(host, id, scope === 'all' ? undefined : capture.id))
+  for await (const page of listPages(host, id, includesUnchanged?.() ? undefined : capture.id))
     for (const { index } of page.filter(({ inSecond }) => inSecond !== false)) {
       signal?.throwIfAborted();
-      const sha256 = hashOf(index);
+      const sha256 = isChanged(index) || includesUnchanged?.() ? hashOf(index) : undefined;
       // A write cannot have copied a block that is unreadable.
       const found = sha256 && (await hashStored(host, capture.id, index).catch(ignoreLostOnHost));
       if (!sha256 || !found || found === sha256) continue;
