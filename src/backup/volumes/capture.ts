@@ -141,6 +141,11 @@ export function ignoreLostOnHost(error: VolumeError): undefined {
   if (error.code === 'unavailable') throw error;
 }
 
+/** A handler for `catch` that returns undefined if the image was removed. */
+export function ignoreRemoved(error: VolumeError): undefined {
+  if (error.code !== 'not-found') throw error;
+}
+
 /** Returns the hash of a block as the host stores it, in hexadecimal. */
 export const hashStored = async (host: VolumeCalls, id: string, index: number): Promise<string> =>
   Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex');

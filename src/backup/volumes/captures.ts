@@ -34,6 +34,7 @@ import {
   captureTable,
   type DifferentialCapture,
   ignoreLostOnHost,
+  ignoreRemoved,
   isDifferential,
   listCaptures,
   Manifest,
@@ -130,7 +131,7 @@ export class Captures {
       if (disk.kind !== 'volume' || newest === undefined || (await this.check.hasLossIn(disk.pool))) continue;
       if (
         (await this.hasChanged(disk, newest)) &&
-        (await hasInheritedDamage(host, disk, newestOf(captures), verify))
+        (await hasInheritedDamage(host, disk, newestOf(captures), verify).catch(ignoreRemoved))
       )
         losses.push({ disk, kind: 'damaged', captures, saved: savedTime(captures) });
     }

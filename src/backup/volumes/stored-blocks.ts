@@ -14,7 +14,6 @@
 import { hash } from 'node:crypto';
 import { type Disk, listDisks } from '@lockholm/ebs';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
-import type { VolumeError } from '@lockholm/keys/volume-host/errors';
 import { BLOCK_SIZE } from '@lockholm/keys/volume-host/layout';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { GoodCopies } from '../copies/contract.ts';
@@ -22,6 +21,7 @@ import {
   type Capture,
   hashStored,
   ignoreLostOnHost,
+  ignoreRemoved,
   listCaptures,
   Manifest,
   type ManifestEntry,
@@ -77,11 +77,6 @@ function hasCopyOfDamage(block: Uint8Array, { damaged, good }: BlockVersions): b
 
 const differsInOneByte = ({ damaged, good }: BlockVersions): boolean =>
   good !== undefined && damaged.filter((byte, at) => byte !== good[at]).length === 1;
-
-/** A handler for `catch` that returns undefined if the image was removed. */
-function ignoreRemoved(error: VolumeError): undefined {
-  if (error.code !== 'not-found') throw error;
-}
 
 /** Finds and repairs damaged blocks. Its methods reject if the host or the repository does not answer. */
 export class StoredBlocks {
