@@ -1,5 +1,6 @@
 /** The scrub's pass over the stored blocks of all captures. stored-blocks.ts repairs what it finds. */
 
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import type { VolumeError } from '@lockholm/keys/volume-host/errors';
 import {
@@ -58,6 +59,7 @@ export async function* walkBlocks(
     const first = key === from ? Number(done) + 1 : 0;
     const unverified = new Set<number>();
     for (const [index, sha256] of manifest) {
+      await yieldIfDue();
       if (sha256 === UNMAPPED || index < first || isVerified(index, sha256)) continue;
       const found = await hashStored(host, capture.id, index).catch(codeUnlessOutage);
       if (found === 'not-found') return false;
