@@ -170,8 +170,8 @@ export class Captures {
   }
 
   /**
-   * Resolves when the calls of `take` so far have ended. Meanwhile they do not verify unchanged blocks, because
-   * a stop cannot wait for that. Those blocks keep their hashes, so no damage passes for content.
+   * Resolves when the calls of `take` so far have ended. Meanwhile they do not verify unchanged blocks,
+   * because a stop cannot wait for that. Those blocks keep their hashes, so no damage passes for content.
    */
   async idle(): Promise<void> {
     this.#waiting += 1;
@@ -381,7 +381,9 @@ export class Captures {
     const fallback = related ? [related] : [];
     const known = !isFirst || source[0]?.pool === disk.pool ? newestOf(source) : fallback;
     // A first capture replaces no good copy, and should not have to read all that its source has.
-    const verify = isFirst ? undefined : { blocks: this.blocks, includesUnchanged: () => this.#waiting === 0 };
+    const verify = isFirst
+      ? undefined
+      : { blocks: this.blocks, includesUnchanged: () => this.#waiting === 0 };
     return this.#freeze(disk, isFirst ? [] : source, { known, verify }, async (capture) => {
       await retryConflicts(async () => this.#parts.rows.commit(await this.#insert(capture)));
       return capture;
