@@ -489,6 +489,16 @@ groups:
           description: Check that the disk or bucket of the objects, and the volume host, are available. The server copies the
             data as soon as it can read it. `lockholm backup verify` names the items. If one is permanently lost, have
             its owner delete or replace it.
+      - alert: LockholmRestoreUnfinished
+        expr: lockholm_problem{kind="AllAccountsSuspended"} == 1
+        for: 5m
+        labels:
+          severity: critical
+          cause: AllAccountsSuspended
+        annotations:
+          summary: Every account is suspended after a restore, so the server serves no application.
+          description: "The restore may have brought back access that was revoked. Review and resume each account: see
+            docs/operations/recovery.md#go-back-to-an-earlier-time."
       - alert: LockholmDatabaseCorrupt
         expr: lockholm_problem{kind="DatabaseCorrupt"} == 1
         for: 0m
@@ -821,6 +831,6 @@ groups:
           severity: warning
           cause: AccountsSuspended
         annotations:
-          summary: Accounts are still suspended after a restore.
+          summary: Some accounts are still suspended after a restore.
           description: "The restore may have brought back access that was revoked. Review and resume each account: see
             docs/operations/recovery.md#go-back-to-an-earlier-time."

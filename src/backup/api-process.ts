@@ -38,11 +38,10 @@ export {
   verifyRestored,
 } from './restore/pending-restore.ts';
 
-// 5. Create the guards. They hold back background work until a restored server is promoted, calls in
-// suspended accounts, changes during a hand-over, and bulk work while the repository is nearly full.
+// 5. Create the guards. They hold back background work until a restored server is promoted, changes
+// during a hand-over, and bulk work while the repository is nearly full.
 
 export { Activation } from './restore/activation.ts';
-export { isRestoredCopy, Suspension } from './restore/suspension.ts';
 export { HandOver } from './stop/hand-over.ts';
 export { BulkSpace } from './write/bulk-space.ts';
 

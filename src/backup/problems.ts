@@ -47,6 +47,9 @@ const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 export const captureGraceMs = (backupVolumeInterval: number): number =>
   backupVolumeInterval * 1000 + STALE_MS.repository;
 
+const RESUME_ADVICE =
+  'The restore may have brought back access that was revoked. Review and resume each account: see docs/operations/recovery.md#go-back-to-an-earlier-time.';
+
 export const backupProblems: Problems<WatchedBackup, BackupState> = {
   async read(backup) {
     const { rows, continuous, captures, lastCopies } = backup;
@@ -110,7 +113,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'Look for `not captured` in the server log, and check that the repository is fast enough for the blocks that change. ' +
         'The server retries at each `backup-volume-interval`.',
       detect({ path, suspension, clock, continuous, live, handOver }, state) {
-        if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;
+        if (path === null || !suspension.serverAllows('production') || handOver.isPaused) return undefined;
         const oldest = clock.now() - captureGraceMs(live.current.backupVolumeInterval);
         const known = new Map(continuous?.state.volumes);
         return idsWhere(
@@ -170,7 +173,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'Set up backups: see docs/operations/backup-and-restore.md. If they are already set up, check that their target is mounted and has space. ' +
         'If this disk fails, keys created since the last backup are lost, with all data under them.',
       detect: ({ settings, suspension, clock, path, handOver }, state) =>
-        settings.dev || suspension.isDrill() || handOver.isPaused
+        settings.dev || !suspension.serverAllows('production') || handOver.isPaused
           ? undefined
           : state &&
             staleBackup(state, clock.now() - (path === null ? STALE_MS.snapshot : STALE_MS.repository)),
@@ -202,16 +205,28 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'The server was restored but has not been promoted, so it writes no backups and runs no HSMs or scheduled jobs.',
       advice:
         'If it replaces a lost server, promote it: see docs/operations/recovery.md#resume-the-accounts. If this is a restore drill, stop the server when you are done.',
-      detect: ({ suspension, settings }) => (suspension.isDrill() ? settings.data : undefined),
+      detect: ({ suspension, settings }) =>
+        !suspension.serverAllows('production') ? settings.data : undefined,
+    },
+    AllAccountsSuspended: {
+      alert: 'RestoreUnfinished',
+      // A higher level would fail the health checks. A load balancer would then withhold the calls with which
+      // owners secure their accounts, and custodians approve the resumption.
+      level: 'critical',
+      minutes: 5,
+      summary: 'Every account is suspended after a restore, so the server serves no application.',
+      advice: RESUME_ADVICE,
+      detect: ({ suspension }) =>
+        suspension.serverState === 'resuming' ? undefined : listed(suspension.accountsIn('restored')),
     },
     AccountsSuspended: {
       alert: 'RestoreUnfinished',
       level: 'warning',
       minutes: 30,
-      summary: 'Accounts are still suspended after a restore.',
-      advice:
-        'The restore may have brought back access that was revoked. Review and resume each account: see docs/operations/recovery.md#go-back-to-an-earlier-time.',
-      detect: ({ suspension }) => listed(suspension.accounts.map(({ id }) => id)),
+      summary: 'Some accounts are still suspended after a restore.',
+      advice: RESUME_ADVICE,
+      detect: ({ suspension }) =>
+        suspension.serverState === 'resuming' ? listed(suspension.accountsIn('restored')) : undefined,
     },
   },
 };

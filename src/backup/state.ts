@@ -1,7 +1,4 @@
-/** What the database records about backups and restores. Reading it needs no repository and no writer. */
-
-import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
-import { RESTORE_ROW, type RestoreRecord, restoreTable } from './restore/suspension.ts';
+/** What the database records about backups. Reading it needs no repository and no writer. */
 
 // The backups that exist, and the times and keys that each of them covers.
 
@@ -17,11 +14,3 @@ export {
 // The leader's progress in a high-availability cluster. The same table has the row of a hand-over.
 
 export { HAND_OVER_ROW, progressTable } from './nodes/records.ts';
-
-// The last restore, and the accounts that it has suspended.
-
-export { type RestoreRecord, suspendingRestore } from './restore/suspension.ts';
-
-/** Reads the record of the server's last restore. Returns undefined if the server was never restored. */
-export const getLastRestore = (rows: Pick<Rows, 'get'>): Promise<Stored<RestoreRecord> | undefined> =>
-  rows.get(restoreTable, RESTORE_ROW);

@@ -2,11 +2,11 @@
 
 import type { ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { count, flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { LiveSettings } from '@lockholm/settings/live';
 import { isAtRisk, type LastCopies } from './last-copies/list.ts';
 import { skippedContentText, staleClusterText } from './repository/recovery-point.ts';
-import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
@@ -106,7 +106,7 @@ export async function backupStatus({
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings such as paths and listeners, unlock codes, and HSMs on other machines',
     ],
-    Drill: suspension.isDrill(),
-    SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+    Drill: !suspension.serverAllows('production'),
+    SuspendedAccounts: suspension.accountsIn('restored'),
   };
 }

@@ -18,7 +18,7 @@ async function setUp(t: TestContext, isDrill = false) {
   const journal = await openJournal(folder.path, { node: 'test', clock: Date, isLazy: true });
   t.after(() => journal.close().then(folder.remove));
   const volumeHost = { machine: 'volumes', call: failWith(new Error('lost')) };
-  const operation = markVolumeHostLost({ rows, volumeHost, suspension: { isDrill: () => isDrill } });
+  const operation = markVolumeHostLost({ rows, volumeHost, suspension: { serverAllows: () => !isDrill } });
   const events = {
     clock: Date,
     region: US_EAST,

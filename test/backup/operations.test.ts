@@ -15,12 +15,13 @@ import { backupProblems, type WatchedBackup } from '../../src/backup/problems.ts
 import { type BackupRecord, backupTable, withoutPointsBefore } from '../../src/backup/record.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { Activation } from '../../src/backup/restore/activation.ts';
-import { RESTORE_ROW, restoreTable, Suspension } from '../../src/backup/restore/suspension.ts';
 import { HandOver } from '../../src/backup/stop/hand-over.ts';
 import type { Call } from '../../src/base/aws/call.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
 import { accountTable } from '../../src/platform/auth/accounts.ts';
+import { RESTORE_ROW, restoreTable } from '../../src/platform/auth/suspension/restore-record.ts';
+import { Suspension } from '../../src/platform/auth/suspension/suspension.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { ACCOUNT, temporaryFolder } from '../platform/audit/sample.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
@@ -68,7 +69,7 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
     settings: {},
     live: { current: { backupVolumeInterval: 300 } },
     clock: { now: () => DAY_MS },
-    suspension: new Suspension(rows),
+    suspension: new Suspension(rows, Date),
     handOver: await HandOver.open(rows),
     continuous: { state: {}, peek: async () => undefined, save: async () => true, ...continuous },
     onDemandBounds: () => ({}),

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type ResumeFacts, resumeAccount } from '../../src/backup/operations/resume-account.ts';
-import { RESTORE_ROW, restoreTable, Suspension } from '../../src/backup/restore/suspension.ts';
+import { backupProblems } from '../../src/backup/problems.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { FIRST_ACCOUNT as account } from '../../src/base/ids.ts';
 import { showResumed } from '../../src/cli/commands/account/resume.ts';
@@ -14,6 +14,8 @@ import { volumeJobs } from '../../src/ebs/lifecycle/jobs.ts';
 import { volumeTable } from '../../src/ebs/model/rows.ts';
 import { reset } from '../../src/operator/dev/reset.ts';
 import { accountTable } from '../../src/platform/auth/accounts.ts';
+import { RESTORE_ROW, restoreTable } from '../../src/platform/auth/suspension/restore-record.ts';
+import { Suspension } from '../../src/platform/auth/suspension/suspension.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { hasOverdueJob, jobTable, schedule } from '../../src/platform/jobs/job-record.ts';
 import { JobRunner } from '../../src/platform/jobs/job-runner.ts';
@@ -29,9 +31,10 @@ async function withSuspendedAccount(t: TestContext, more: object = {}) {
   t.after(destroy);
   const rows = await openRows(store, new HmacAuthenticator());
   await overwriteRow(rows, accountTable.name, account, { id: account, suspendedSince: 1, ...more });
-  const suspension = new Suspension(rows);
-  await suspension.load();
   const clock = { time: 100 * DAY_MS, now: () => clock.time };
+  const suspension = new Suspension(rows, clock);
+  await suspension.load();
+  const backup = { isSuspendedByOperator: (id: string) => !suspension.allows(id, 'connections') };
   async function resume() {
     const call = newCall({ time: clock.time, commit: (change) => rows.commit(change) });
     return (await resumeAccount({ rows, suspension, clock }).run(
@@ -40,14 +43,14 @@ async function withSuspendedAccount(t: TestContext, more: object = {}) {
       null,
     )) as ResumeFacts;
   }
-  return { store, rows, suspension, clock, resume };
+  return { store, rows, suspension, backup, clock, resume };
 }
 
 test('deletions wait for seven days after the resumption, and those of other accounts never wait', async (t) => {
   const { rows, suspension, clock, resume } = await withSuspendedAccount(t);
   const ran: string[] = [];
   const run = async ({ id }: { id: string }) => void ran.push(id);
-  const areDeletionsHeld = (id: string) => suspension.areDeletionsHeld(id, clock.now());
+  const areDeletionsHeld = (id: string) => !suspension.allows(id, 'deletions');
   const runner = new JobRunner({
     rows,
     clock,
@@ -59,8 +62,8 @@ test('deletions wait for seven days after the resumption, and those of other acc
       rotate: { destructive: false, run },
       notice: { destructive: 'needs-trust', isOperatorWork: true, run },
     },
-    awaitsRecovery: (id) => suspension.awaitsRecovery(id),
-    isSuspended: suspension.isSuspended,
+    awaitsRecovery: (id) => !suspension.allows(id, 'operatorJobs'),
+    isSuspended: (id) => !suspension.allows(id, 'jobs'),
     areDeletionsHeld,
   });
   async function runJobs() {
@@ -96,13 +99,63 @@ test('after a rollback, each suspension ends separately, and the grace period fo
     time: 2,
     promoted: 'rolled-back',
   });
-  assert.equal(suspension.isAnySuspended(), false, 'audit log retention does not wait for this account');
+  assert.equal(
+    suspension.serverAllows('logExpiry'),
+    true,
+    'audit log retention does not wait for this account',
+  );
   assert.equal((await resume()).StillSuspended, true);
-  assert.equal(suspension.isSuspended(account), true);
+  assert.equal(suspension.stateOf(account), 'restored');
   clock.time += 30 * DAY_MS;
   await resume();
-  assert.equal(suspension.isSuspended(account), false);
-  assert.equal(suspension.areDeletionsHeld(account, clock.time + 6 * DAY_MS), true);
+  clock.time += 6 * DAY_MS;
+  assert.equal(suspension.stateOf(account), 'grace');
+});
+
+test('a restore that has every account suspended is a critical problem, which fails no health check', async (t) => {
+  const restored = { suspendedSince: undefined, suspendedBy: 'restore' };
+  const { rows, suspension, resume } = await withSuspendedAccount(t, restored);
+  await overwriteRow(rows, accountTable.name, OTHER, { id: OTHER, suspendedBy: 'restore' });
+  async function observe(promoted: string) {
+    await overwriteRow(rows, restoreTable.name, RESTORE_ROW, { id: 'restore', time: 2, promoted });
+    await suspension.load();
+    const levels = Object.entries(backupProblems.kinds)
+      .filter(
+        ([kind, { detect }]) => kind.endsWith('Suspended') && detect({ suspension } as never, undefined),
+      )
+      .map(([, { level }]) => level);
+    return [suspension.serverState, ...levels];
+  }
+  assert.deepEqual(await observe('no'), ['unpromoted', 'critical']);
+  assert.deepEqual(await observe('rolled-back'), ['suspended', 'critical']);
+  await resume();
+  assert.deepEqual(await observe('rolled-back'), ['resuming', 'warning']);
+  await overwriteRow(rows, accountTable.name, OTHER, {
+    id: OTHER,
+    suspendedBy: 'restore',
+    suspendedSince: 1,
+  });
+  assert.deepEqual(await observe('rolled-back'), ['serving']);
+});
+
+test('each state of an account admits the calls that its table lists', async (t) => {
+  for (const [state, row, refusal] of [
+    ['active', { suspendedSince: undefined }, undefined],
+    ['grace', { suspendedSince: undefined, deletionsHeldUntil: 101 * DAY_MS }, undefined],
+    ['restored', { suspendedSince: undefined, suspendedBy: 'restore' }, /restored from a backup/],
+    ['suspended', {}, /by the server's operator/],
+    ['suspended-restored', { suspendedBy: 'restore' }, /by the server's operator/],
+    ['damaged', { suspendedSince: undefined }, { name: 'RowError' }],
+    ['suspended-damaged', {}, { name: 'RowError' }],
+  ] as const) {
+    const { store, rows, suspension } = await withSuspendedAccount(t, row);
+    if (state.endsWith('damaged')) await damageRow({ store, rows }, accountTable.name, account);
+    await suspension.load();
+    assert.equal(suspension.stateOf(account), state);
+    const checked = suspension.check(newCall({}));
+    if (refusal === undefined) assert.equal(checked, undefined, state);
+    else await assert.rejects(async () => checked, refusal, state);
+  }
 });
 
 test('a restore holds deletions and the expiry of the audit log, unless it lost nothing', async (t) => {
@@ -116,10 +169,10 @@ test('a restore holds deletions and the expiry of the audit log, unless it lost 
     await overwriteRow(rows, restoreTable.name, RESTORE_ROW, { id: 'restore', time: 2, promoted });
     const end = clock.time + 7 * DAY_MS;
     assert.equal((await resume()).DeletionsHeldUntil, isHeld ? new Date(end).toISOString() : undefined);
-    const heldAt = (time: number) => [
-      suspension.areDeletionsHeld(account, time),
-      suspension.isLogExpiryHeld(time),
-    ];
+    const heldAt = (time: number) => {
+      clock.time = time;
+      return [!suspension.allows(account, 'deletions'), !suspension.serverAllows('logExpiry')];
+    };
     assert.deepEqual([...heldAt(end - 1), ...heldAt(end)], [isHeld, isHeld, false, false], promoted);
   }
 });
@@ -142,14 +195,14 @@ test('resuming an account that the restore could not mark keeps the ledger exact
 test("damage to the account's row does not end the suspension, even after a restart", async (t) => {
   const { store, rows, suspension } = await withSuspendedAccount(t);
   await damageRow({ store, rows }, accountTable.name, account);
-  for (const each of [suspension, new Suspension(rows)]) {
+  for (const each of [suspension, new Suspension(rows, Date)]) {
     await each.load();
-    assert.equal(each.isSuspendedByOperator(account), true);
+    assert.equal(each.stateOf(account), 'suspended-damaged');
   }
 });
 
 test("HSMs on the tenant's machine, and HSMs and volumes whose hosts do not confirm, are named", async (t) => {
-  const { rows, suspension: backup } = await withSuspendedAccount(t);
+  const { rows, backup } = await withSuspendedAccount(t);
   const hsms = [{ id: 'own', machine: 'machine_own' }, { id: 'silent' }, { id: 'stopped' }];
   await overwriteRow(rows, clusterTable.name, `${account}/us-east-1/cluster`, { account, hsms });
   const host = { status: (id: string) => (id === 'silent' ? undefined : { isSuspended: true }) };
@@ -165,7 +218,7 @@ test("HSMs on the tenant's machine, and HSMs and volumes whose hosts do not conf
 });
 
 test("another account's copy under the suspended account's key waits", async (t) => {
-  const { rows, clock, suspension: backup } = await withSuspendedAccount(t);
+  const { rows, clock, backup } = await withSuspendedAccount(t);
   const payload = { account: OTHER, region: 'us-east-1', id: 'vol-1' };
   const sourceKey = { keyArn: `arn:aws:kms:us-east-1:${account}:key/${crypto.randomUUID()}` };
   await overwriteRow(rows, volumeTable.name, `${OTHER}/us-east-1/vol-1`, { ...payload, copy: { sourceKey } });
@@ -182,7 +235,7 @@ test('the reset of a --dev server ends the suspension of an account that it dele
     newCall({}),
     null,
   );
-  assert.deepEqual(suspension.suspendedByOperator, [account]);
+  assert.deepEqual(suspension.accountsIn('suspended'), [account]);
 });
 
 test('the commands exit with code 3 if something is not stopped, or the account is still suspended', (t) => {

@@ -4,13 +4,6 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describeRecovery } from '../../src/backup/operations/describe-recovery.ts';
-import {
-  planResumption,
-  RESTORE_ROW,
-  type RestoreRecord,
-  restoreTable,
-  Suspension,
-} from '../../src/backup/restore/suspension.ts';
 import type { SecureAccountResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../src/base/aws/sign-in-trust.ts';
 import { connectionKeyRenewer } from '../../src/ebs/operator/seal-rotation.ts';
@@ -18,6 +11,13 @@ import { createRecoveryKey, secureAccount } from '../../src/lockholm-api/theft/s
 import { announceRootRecipient } from '../../src/operator/accounts/announce-root-recipient.ts';
 import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
 import { accountTable } from '../../src/platform/auth/accounts.ts';
+import {
+  planResumption,
+  RESTORE_ROW,
+  type RestoreRecord,
+  restoreTable,
+} from '../../src/platform/auth/suspension/restore-record.ts';
+import { Suspension } from '../../src/platform/auth/suspension/suspension.ts';
 import { findUnsecuredAccounts, recordStolenSealEnded, reportTheft } from '../../src/platform/auth/theft.ts';
 import { isConflict } from '../../src/platform/database/conflict.ts';
 import { RowError, type RowsChange } from '../../src/platform/database/rows-contract.ts';
@@ -237,7 +237,7 @@ test('a copy that is not promoted accepts no announcement, even after a theft', 
 
 test('a theft also ends the access keys that a suspended account got after the restore', async (t) => {
   const { rows, recordTheft } = await suspendedAccount(t);
-  const suspension = new Suspension(rows);
+  const suspension = new Suspension(rows, Date);
   await suspension.load();
   for (const [id, created] of [
     ['stolen', 1],
@@ -260,7 +260,7 @@ test('a damaged record of a theft blocks a resume, but not the recovery that rep
   await recordTheft();
   await damageRow({ store, rows }, 'setting', 'theft');
   await assert.rejects(plan(), RowError);
-  const suspension = new Suspension(rows);
+  const suspension = new Suspension(rows, Date);
   await suspension.load();
   const described = await describeRecovery({ suspension }).run({}, newCall(), null);
   assert.partialDeepStrictEqual(described, { Pending: { UpToDate: true } });

@@ -39,6 +39,7 @@ export const auditedCode: Readonly<Record<string, readonly AuditedCode[]>> = {
   ],
   'Code that decides access': [
     ['Authenticates the caller, and loads the policies', ['platform/auth/']],
+    ['Suspends accounts after a restore, after damage, or for the operator', ['platform/auth/suspension/']],
     ['Evaluates the policies', ['policy/']],
     ['Authorizes each request before it runs, and at its commit', ['platform/api/']],
     ['Issues sessions', ['iam/sts/']],

@@ -25,7 +25,12 @@ export const awaitRecoveryPoint = ({ continuous, path, suspension, handOver }: B
     readOnly: false,
     audit: [],
     async run(_, call) {
-      if (path === null || continuous === undefined || suspension.isDrill() || handOver.isPaused)
+      if (
+        path === null ||
+        continuous === undefined ||
+        !suspension.serverAllows('production') ||
+        handOver.isPaused
+      )
         return { Problem: 'the server writes to no repository' };
       // The known recovery point never counts, because the leader's clock may be ahead of this node's.
       const after = Math.max(call.time, continuous.state.newest?.time ?? 0);

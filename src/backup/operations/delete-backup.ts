@@ -42,7 +42,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }:
           `backup ${BackupId} is ${stored.value.status.toLowerCase()}: only a complete one is deleted`,
         );
       // A restored server counts as a restore drill until it is promoted to production.
-      if (suspension.isDrill())
+      if (!suspension.serverAllows('production'))
         throw validationError('A restored server deletes no backup until it is promoted.');
       if (
         stored.value.kind === 'repository' &&

@@ -22,7 +22,8 @@ export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>
       const restore = suspension.restore?.value;
       if (!restore?.isRecovery) return {};
       const UpToDate = restore.newestPoint !== null;
-      return suspension.isDrill() || (UpToDate && (await hasAccountsToResume(suspension, restore.id)))
+      return !suspension.serverAllows('production') ||
+        (UpToDate && (await hasAccountsToResume(suspension, restore.id)))
         ? { Pending: { ...restoredStateOf(restore), UpToDate } }
         : {};
     },
@@ -37,5 +38,8 @@ async function hasAccountsToResume(suspension: BackupParts['suspension'], restor
   const unsecured = await suspension
     .findUnsecured()
     .catch((error: unknown) => (error instanceof RowError ? new Set<string>() : Promise.reject(error)));
-  return suspension.accounts.some(({ id, suspendedBy }) => suspendedBy === restore && !unsecured.has(id));
+  return suspension.restoredAccounts.some(
+    ({ id, suspendedBy }) =>
+      suspendedBy === restore && suspension.stateOf(id) === 'restored' && !unsecured.has(id),
+  );
 }

@@ -31,7 +31,7 @@ export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBack
     readOnly: false,
     audit: ['Seconds'],
     async run({ Seconds }, call) {
-      if (path === null || suspension.isDrill())
+      if (path === null || !suspension.serverAllows('production'))
         throw validationError('This server writes to no repository.');
       if (Seconds < 1 || Seconds > MAX_SECONDS)
         throw validationError(`The time limit must be from 1 to ${MAX_SECONDS} seconds.`);

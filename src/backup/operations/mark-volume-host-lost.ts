@@ -14,7 +14,7 @@ import { capturedTimes } from '../volumes/captures.ts';
 
 interface Parts extends Pick<WatchedBackup, 'rows'> {
   readonly volumeHost: Pick<WatchedBackup['volumeHost'], 'machine' | 'call'>;
-  readonly suspension: Pick<WatchedBackup['suspension'], 'isDrill'>;
+  readonly suspension: Pick<WatchedBackup['suspension'], 'serverAllows'>;
 }
 
 /** How long the volume host has to respond before it counts as unreachable. */
@@ -66,7 +66,7 @@ export const markVolumeHostLost = (parts: Parts) =>
     },
     audit: [],
     async run(_, call) {
-      if (parts.suspension.isDrill()) throw validationError('Promote this server first.');
+      if (!parts.suspension.serverAllows('production')) throw validationError('Promote this server first.');
       if (!isMarkedLost(await requireHost(parts)) && (await isAnswering(parts)))
         throw validationError(
           'The volume host answers, so it is not lost. If its disk has failed, stop it first.',

@@ -10,6 +10,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { messageOf, ServiceError, validationError } from '@lockholm/base/errors';
+import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
+import { planResumption, restoreTable } from '@lockholm/platform/auth/suspension/restore-record';
 import { getTheft, reportTheft } from '@lockholm/platform/auth/theft';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import type { Rows, RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
@@ -20,8 +22,6 @@ import { findLongerPeriods, formatAssignments } from '@lockholm/settings/saved';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
 import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
-import type { RestoreRecord } from '../restore/suspension.ts';
-import { planResumption, restoreTable } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 
@@ -63,7 +63,7 @@ export const promoteServer = (parts: BackupParts) =>
     readOnly: false,
     approval: {
       // A repeated call only completes the promotion that was approved.
-      isExempt: () => !parts.suspension.isDrill(),
+      isExempt: () => parts.suspension.serverAllows('production'),
       describe({ UpToDate }) {
         const restore = parts.suspension.restore?.value;
         if (restore === undefined) throw notRestored();
@@ -101,8 +101,8 @@ export const promoteServer = (parts: BackupParts) =>
       const { isCopy = false, started } = restore.value;
       return {
         ...restoredStateOf(restore.value),
-        SuspendedAccounts: suspension.accounts.map(({ id }) => id),
-        SuspendedByOperator: suspension.suspendedByOperator,
+        SuspendedAccounts: suspension.accountsIn('restored'),
+        SuspendedByOperator: suspension.accountsIn('suspended', 'suspended-restored'),
         UnsecuredAccounts: [...(await suspension.findUnsecured())],
         MayBeCompromised: isCopy && ((await getTheft(rows))?.reported ?? 0) < started,
       };

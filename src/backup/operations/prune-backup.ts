@@ -23,7 +23,7 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
     },
     audit: [],
     async run({ AllowIncomplete }, call) {
-      if (continuous === undefined || suspension.isDrill())
+      if (continuous === undefined || !suspension.serverAllows('production'))
         throw validationError('This server writes to no repository.');
       // The empty commit marks the multi-party approval as used.
       if (call.approved !== undefined) await call.commit({});

@@ -1,7 +1,7 @@
 /**
  * The operator operation that resumes an account that a restore or the operator has suspended
- * (../restore/suspension.ts). A grace period follows, in which the account's scheduled deletions still wait.
- * Only a restore that has lost nothing needs none.
+ * (platform/auth/suspension/states.ts). A grace period follows, in which the account's scheduled deletions
+ * still wait. Only a restore that has lost nothing needs none.
  */
 
 import type { ValueOf } from '@lockholm/base/aws/operator-shapes';
@@ -10,13 +10,17 @@ import { type Clock, DAY_MS } from '@lockholm/base/clock';
 import { ServiceError, validationError } from '@lockholm/base/errors';
 import { rootArn } from '@lockholm/base/ids';
 import { type Account, accountTable } from '@lockholm/platform/auth/accounts';
+import {
+  planResumption,
+  type RestoredAccount,
+  type RestoreRecord,
+} from '@lockholm/platform/auth/suspension/restore-record';
 import type { Rows, RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import { jobTable } from '@lockholm/platform/jobs/job-record';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { bucketTable } from '@lockholm/s3';
 import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
-import { planResumption, type RestoredAccount, type RestoreRecord } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 
 /** The length of the grace period. It equals the shortest waiting period for the deletion of a KMS key. */
@@ -99,7 +103,7 @@ const GRACE_EFFECT = `Its scheduled deletions wait for ${GRACE_DAYS} more days, 
 async function planResume({ rows, suspension, clock }: ResumeParts, id: string): Promise<Plan> {
   await suspension.load();
   const stored = await rows.get(accountTable, id);
-  if (stored !== undefined && suspension.isSuspended(id) && suspension.isDrill())
+  if (stored !== undefined && !suspension.allows(id, 'jobs') && !suspension.serverAllows('production'))
     throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
   const restored = suspension.restoredAccounts.find((account) => account.id === id);
   const deletionsHeldUntil = clock.now() + GRACE_DAYS * DAY_MS;

@@ -10,12 +10,13 @@
 
 import type { FreshRows } from '@lockholm/platform/audit/fresh-rows/fresh-rows';
 import { accountTable } from '@lockholm/platform/auth/accounts';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
+import { restoreTable } from '@lockholm/platform/auth/suspension/restore-record';
 import type { Leader, LeaderWork } from '@lockholm/platform/database/leader';
 import type { ApiProcessRows } from '@lockholm/platform/database/rows-contract';
 import type { StartContext } from '@lockholm/settings/start-context';
 import type { BackupDeployment } from '../deployment.ts';
 import type { Backup } from '../write/backup.ts';
-import { restoreTable, type Suspension } from './suspension.ts';
 
 interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
   readonly rows: ApiProcessRows;
@@ -81,7 +82,7 @@ export class Activation {
     // Another node may have promoted the server, or suspended or resumed an account, while the services
     // started.
     if (othersMayPromote) await suspension.load();
-    if (suspension.isDrill())
+    if (!suspension.serverAllows('production'))
       log.warn(
         `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
       );
@@ -113,9 +114,9 @@ export class Activation {
    */
   async #followRestore(external: ExternalParts): Promise<void> {
     const { suspension, log } = this.#parts;
-    if (!suspension.isDrill() && !suspension.isAnySuspended()) return;
+    if (suspension.serverState === 'serving') return;
     await suspension.load();
-    if (!suspension.isDrill())
+    if (suspension.serverAllows('production'))
       this.activate(external).catch((error: unknown) => log.error('this node was not promoted', { error }));
   }
 }

@@ -14,6 +14,7 @@ import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { AUTHORITY_ROW, authorityTable } from '@lockholm/platform/auth/stored-authority-row';
+import { RESTORE_ROW, restoreTable } from '@lockholm/platform/auth/suspension/restore-record';
 import { reportTheft } from '@lockholm/platform/auth/theft';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { isDamaged } from '@lockholm/platform/database/damage';
@@ -33,7 +34,6 @@ import { copyPlace, copyRecordTable, copyRowId } from '../last-copies/records.ts
 import { backupTable, listBackups, withPoint } from '../record.ts';
 import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
 import { settleHostedVolumes, settleVolumes } from './settle-volumes.ts';
-import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {
   readonly rows: Rows;

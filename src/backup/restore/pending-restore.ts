@@ -6,29 +6,17 @@
 import { pendingRestorePath } from '@lockholm/base/files/data-files';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import type { ClusterImage, StoredImage } from '@lockholm/cloudhsm';
+import type { RestoreOrigin } from '@lockholm/platform/auth/suspension/restore-record';
 import type { Row } from '@lockholm/platform/database/contract';
 import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract';
 import { BackupError } from '../errors.ts';
 import type { CarriedFiles } from '../last-copies/carry.ts';
 
-export interface PendingRestore {
+export interface PendingRestore extends RestoreOrigin {
   readonly format: 2;
-  /** Unique for this restore. */
-  readonly id: string;
   /** The id and the path of the repository or on-demand backup. */
   readonly backup: string;
   readonly path: string;
-  /** The time of the restored state, in milliseconds since the epoch. */
-  readonly time: number;
-  /**
-   * The hash of the restored recovery point. It is null after a rollback, because the server may have had
-   * later states.
-   */
-  readonly newestPoint: string | null;
-  /** Set by `lockholm recover`, which also promotes the server to production. */
-  readonly isRecovery?: true;
-  /** Set for an off-site copy, which is usually restored after a compromise. */
-  readonly isCopy?: true;
   /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
   readonly isStolen?: true;
   /**
@@ -36,11 +24,6 @@ export interface PendingRestore {
    * periods, and the promotion refuses shorter ones.
    */
   readonly keepsRetention?: true;
-  /**
-   * Set if the restored state is from before a reported theft. The promotion then records the theft again.
-   * The first start does not, so that the operator can still copy data out with a new access key.
-   */
-  readonly predatesTheft?: true;
   /**
    * `Account.suspendedSince` by account id, for the accounts that the operator suspended after the restored
    * time. It is absent if the later calls are unknown.

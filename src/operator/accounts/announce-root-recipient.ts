@@ -5,13 +5,13 @@
  * announce a new recipient.
  */
 
-import { getLastRestore, suspendingRestore } from '@lockholm/backup/state';
 import { accountId, isoTime, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { DAY_MS } from '@lockholm/base/clock';
 import { validationError } from '@lockholm/base/errors';
 import { assertDefined, parseAccountId, rootArn } from '@lockholm/base/ids';
 import { type Account, accountTable } from '@lockholm/platform/auth/accounts';
 import { accessKeysOf } from '@lockholm/platform/auth/damaged-owners';
+import { getLastRestore, suspendingRestore } from '@lockholm/platform/auth/suspension/restore-record';
 import { getTheft, isSecured } from '@lockholm/platform/auth/theft';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import {

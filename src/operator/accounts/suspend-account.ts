@@ -1,16 +1,16 @@
 /**
  * The operator operation that suspends an account (docs/deployment/multi-tenancy.md#suspend-an-account). It records the
  * suspension in the account's row, from which every node enforces it
- * (backup/restore/suspension.ts).
+ * (platform/auth/suspension/states.ts).
  */
 
-import type { Suspension } from '@lockholm/backup/api-process';
 import { accountId, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
 import { rootArn } from '@lockholm/base/ids';
 import { awaitSuspendedHsms, cloudHsmService } from '@lockholm/cloudhsm';
 import { ec2Service } from '@lockholm/ebs';
 import { accountTable } from '@lockholm/platform/auth/accounts';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { ServiceHost } from '@lockholm/platform/service/host';
 import { noSuchAccount } from '@lockholm/platform/service/operator/not-found';
@@ -31,7 +31,7 @@ export function suspendAccount(parts: OperatorParts, { suspension, host }: Suspe
   async function requireAccount(id: string) {
     const stored = await parts.rows.get(accountTable, id);
     if (stored === undefined) throw noSuchAccount(id);
-    if (suspension.isDrill())
+    if (!suspension.serverAllows('production'))
       throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
     return stored;
   }

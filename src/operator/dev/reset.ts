@@ -3,12 +3,12 @@
  * that each test starts from the same state. HSM clusters are kept, because their processes keep running.
  */
 
-import type { Suspension } from '@lockholm/backup/api-process';
 import { structure } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
 import { asParty, SERVER_PARTY } from '@lockholm/base/scheduling/party';
 import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
 import { deletionRecords } from '@lockholm/platform/auth/deleted-access-keys';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';

@@ -3,9 +3,9 @@
  * connect.
  */
 
-import type { Suspension } from '@lockholm/backup/api-process';
 import type { Region } from '@lockholm/base/ids';
 import type { Pipeline } from '@lockholm/platform/api/pipeline';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import type { ApiProcessRows } from '@lockholm/platform/database/rows-contract';
 import type { ServiceHost } from '@lockholm/platform/service/host';
 import { type InitHistory, noHistory, storedHistory } from '@lockholm/platform/service/init/history';
@@ -22,7 +22,7 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
   readonly host: ServiceHost;
   readonly region: Region;
   readonly custodians: GateParts;
-  readonly suspension: Pick<Suspension, 'accounts'>;
+  readonly suspension: Pick<Suspension, 'accountsIn'>;
   /** Runs `work` while no other node runs work under the same lock. */
   exclusively(lock: string, work: () => Promise<void>): Promise<void>;
 }
@@ -77,7 +77,7 @@ async function applyIfAllowed(
   // Skip the file on a server with multi-party approval. An init file acts as the root of any account, so it
   // could open a tenant's data to another tenant.
   if ((await loadRules(apiProcess.custodians)) !== undefined) return false;
-  if (apiProcess.suspension.accounts.length > 0) {
+  if (apiProcess.suspension.accountsIn('restored').length > 0) {
     log.warn('the init file is not applied while accounts are suspended');
     return false;
   }

@@ -5,13 +5,14 @@
  */
 
 import { requireAllowedInRecoveryMode } from '@lockholm/audit-tree/operations/refused-rows';
-import type { HandOver, Suspension } from '@lockholm/backup/api-process';
+import type { HandOver } from '@lockholm/backup/api-process';
 import { addressMatcher, clientOf } from '@lockholm/base/net/trusted-proxies';
 import { JournalBudget } from '@lockholm/platform/api/journal-budget';
 import { Ledger } from '@lockholm/platform/api/ledger';
 import { Pipeline } from '@lockholm/platform/api/pipeline';
 import { PolicyAuthorizer } from '@lockholm/platform/auth/policy-authorizer';
 import { checkCredential } from '@lockholm/platform/auth/revocation';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import { RowSpace } from '@lockholm/platform/database/row-space';
 import { getBucket } from '@lockholm/s3';
 import type { CallPath, JoinedApiProcess } from './stages.ts';

@@ -17,8 +17,6 @@ import {
   bindBackup,
   finishRestore,
   HandOver,
-  isRestoredCopy,
-  Suspension,
 } from '@lockholm/backup/api-process';
 import { erasureFailedPath } from '@lockholm/base/files/data-files';
 import { repeat } from '@lockholm/base/scheduling/repeat';
@@ -32,6 +30,8 @@ import { startOrders } from '@lockholm/operator/orders';
 import { withDefinitions } from '@lockholm/operator/subsystems';
 import { findAuthorityProblem } from '@lockholm/operator/tls/settle-authority';
 import type { RetentionRules } from '@lockholm/platform/audit/retention';
+import { Suspension } from '@lockholm/platform/auth/suspension';
+import { getLastRestore } from '@lockholm/platform/auth/suspension/restore-record';
 import { DeletionGuard } from '@lockholm/platform/database/deletion-guard';
 import { createEraser } from '@lockholm/platform/database/eraser';
 import { ClockGuard } from '@lockholm/platform/jobs/clock-guard';
@@ -58,7 +58,7 @@ export async function startServices(
   localVolumes: VolumeClient,
 ): Promise<ServingApiProcess> {
   const { log, rows, freshRows, membership } = apiProcess;
-  const suspension = new Suspension(rows);
+  const suspension = new Suspension(rows, apiProcess.clock);
   using activation = new Activation({ ...apiProcess, suspension });
   const base = await openBase(apiProcess, suspension, useHosts(apiProcess, hsmHost, localVolumes));
   const host = await startHost(base, activation);
@@ -86,7 +86,7 @@ export async function startServices(
       {
         ...base,
         sealChanges: membership.sealChanges,
-        isRestoredCopy: () => isRestoredCopy(rows),
+        isRestoredCopy: async () => (await getLastRestore(rows))?.value.promoted === 'no',
         checkRows: () => requireNoDamagedRows(base),
         findLastCopies: backup.findSealedLastCopies,
         findAuthorityProblem: async () =>
@@ -107,7 +107,7 @@ export async function startServices(
       owner: membership.jobOwner,
       handlers: jobsOf(subsystems),
       isCompared: backup.isCompared,
-      awaitsRecovery: (account) => base.handOver.isPaused || suspension.awaitsRecovery(account),
+      awaitsRecovery: (account) => base.handOver.isPaused || !suspension.allows(account, 'operatorJobs'),
       beforeRun: base.databaseWatch.catchUp,
       log: (event, facts) => log.warn(event, facts),
     }),
@@ -116,7 +116,8 @@ export async function startServices(
   activation.whileLeading(backup.fillReplacementHosts);
   // No jobs run on a restored server or in recovery mode, so let the clock guard record the time here.
   // Otherwise a clock jump before the server goes live would count as downtime.
-  if (suspension.isDrill() || freshRows.mode === 'recovery') await base.guard.check(apiProcess.clock.now());
+  if (!suspension.serverAllows('production') || freshRows.mode === 'recovery')
+    await base.guard.check(apiProcess.clock.now());
   // From here on the server acts on what it reads, so a database row that contradicts the audit log is an
   // error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
@@ -133,7 +134,7 @@ export async function startServices(
 function retentionRules(base: Base, backup: BoundBackup): RetentionRules {
   const { live, clock, guard, suspension, handOver, freshRows, tree } = base;
   const isPaused = async (): Promise<boolean> =>
-    suspension.isLogExpiryHeld(clock.now()) ||
+    !suspension.serverAllows('logExpiry') ||
     handOver.isPaused ||
     // The audit log was opened with this process's own retention setting, before the value that the
     // custodians have approved or the nodes share was known.
@@ -161,9 +162,8 @@ async function openBase(apiProcess: JoinedApiProcess, suspension: Suspension, ho
     suspension,
     handOver,
     // No scheduled action may run while the tenant cannot cancel it.
-    isSuspended: (account: string) => handOver.isPaused || suspension.isSuspended(account),
-    areDeletionsHeld: (account: string) =>
-      handOver.isPaused || suspension.areDeletionsHeld(account, apiProcess.clock.now()),
+    isSuspended: (account: string) => handOver.isPaused || !suspension.allows(account, 'jobs'),
+    areDeletionsHeld: (account: string) => handOver.isPaused || !suspension.allows(account, 'deletions'),
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
@@ -214,10 +214,8 @@ function platformOf(
 ): SharedPlatform {
   const { rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing } =
     base;
-  const {
-    isSuspended,
-    suspension: { isDrill },
-  } = base;
+  const { isSuspended, suspension } = base;
+  const isDrill = () => !suspension.serverAllows('production');
   return {
     rows,
     clock,
@@ -241,8 +239,8 @@ function platformOf(
     backup: {
       isSuspended,
       areDeletionsHeld: base.areDeletionsHeld,
-      isSuspendedByOperator: base.suspension.isSuspendedByOperator,
-      watchSuspensions: base.suspension.watch,
+      isSuspendedByOperator: (account) => !suspension.allows(account, 'connections'),
+      watchSuspensions: suspension.watch,
       isDrill,
       space: new BulkSpace(clock, () => (isDrill() ? undefined : base.commits.backupState)),
       withheldMaterial: base.commits.withheldMaterial,

@@ -10,13 +10,7 @@ import type { HistoryFile } from '@lockholm/audit-tree/history/history-file';
 import type { WatchedLog } from '@lockholm/audit-tree/problems';
 import type { ServerTree } from '@lockholm/audit-tree/tree/tree';
 import type { BackupParts } from '@lockholm/backup';
-import type {
-  BoundBackup,
-  CommitTracker,
-  HandOver,
-  PendingRestore,
-  Suspension,
-} from '@lockholm/backup/api-process';
+import type { BoundBackup, CommitTracker, HandOver, PendingRestore } from '@lockholm/backup/api-process';
 import type { DiskSpaceMonitor } from '@lockholm/base/files/disk-monitor';
 import type { Region } from '@lockholm/base/ids';
 import type { EngineClient } from '@lockholm/keys/engine/protocol/client';
@@ -38,6 +32,7 @@ import type { JournalStore } from '@lockholm/platform/audit/journal/store';
 import type { Audit } from '@lockholm/platform/audit/open-audit';
 import type { JournalRetention, RetentionRules } from '@lockholm/platform/audit/retention';
 import type { Authorizer } from '@lockholm/platform/auth/authorizer';
+import type { Suspension } from '@lockholm/platform/auth/suspension';
 import type { Store } from '@lockholm/platform/database/contract';
 import type { DeletionGuard } from '@lockholm/platform/database/deletion-guard';
 import type { engineAuthenticator } from '@lockholm/platform/database/engine-authenticator';

@@ -342,5 +342,5 @@ test('a missing repository, and a restored server that is not promoted, fire the
   assert.equal(restored.code, 0, restored.stderr);
   const second = await startServer({ data, args: [`--admin-listen=${admin}`, seal] });
   t.after(() => second.stop());
-  await Promise.all([fires('NotPromoted'), fires('AccountsSuspended')]);
+  await Promise.all([fires('NotPromoted'), fires('AllAccountsSuspended')]);
 });

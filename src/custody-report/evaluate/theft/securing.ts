@@ -3,7 +3,6 @@
  * the account's owner can get an access key that the attacker lacks.
  */
 
-import { getLastRestore, suspendingRestore } from '@lockholm/backup/state';
 import type { TheftItem } from '@lockholm/base/aws/shapes/lockholm';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { SECURE_ACCOUNT } from '@lockholm/custody-rules/server-vocabulary';
@@ -12,6 +11,7 @@ import {
   secureWithIssuedKeyCommands,
   secureWithNewKeyCommands,
 } from '@lockholm/platform/auth/root-key-steps';
+import { getLastRestore, suspendingRestore } from '@lockholm/platform/auth/suspension/restore-record';
 import { getRules } from '@lockholm/platform/service/custodians/rules';
 import type { TheftParts } from '../../collect/index.ts';
 

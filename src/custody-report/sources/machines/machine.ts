@@ -13,7 +13,6 @@ import { basename, dirname, join } from 'node:path';
 import {
   type BackupFacts,
   type BackupRecord,
-  getLastRestore,
   type KeptImage,
   listBackups,
   type RemoteImages,
@@ -35,6 +34,7 @@ import {
   type SealState,
 } from '@lockholm/keys/seal/state';
 import { listAccounts } from '@lockholm/platform/auth/accounts';
+import { getLastRestore } from '@lockholm/platform/auth/suspension/restore-record';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { scanAll, scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import type { Settings } from '@lockholm/settings/settings';
