@@ -64,5 +64,5 @@ test('a damaged newest recovery point does not hide the declarations before it',
   fs.truncateSync(at(`backup/points/${fs.readdirSync(at('backup/points')).sort().at(-1)}`), 10);
   await run(`${rollback} --new-backup ${at('second')}`, 3);
   await start(t, 'server');
-  assert.match(await run(`status --json ${config}`), /archivist/);
+  assert.match(await run(`status --json ${config}`, 1), /archivist/);
 });
