@@ -51,7 +51,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     .replace('account resume', '$& --yes')
     .replace('backup prune', '$& --yes')
     .replace('lockholm status --data data', `${AWAIT_FIRST_BACKUP}\n$&`)
-    .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
+    .replace(/^lockholm admin wait --data new$/m, '$&\n! lockholm status --data new')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
     ...programEnvironment,
