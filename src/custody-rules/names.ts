@@ -102,6 +102,8 @@ export const HIDDEN_ACCOUNT = 'another account';
 export const XKS_PROVIDER = 'xks-provider';
 /** The `cause` of an `unproven` fact about a provider that has used a key through an XKS proxy. */
 export const XKS_CAUSE = 'xks-use';
+/** The `cause` of an `unproven` fact about records that a restore lacks. */
+export const RESTORE_CAUSE = 'restore';
 /** Returns the `party` fact for an external principal that is not declared. */
 export const externalParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;

@@ -26,6 +26,7 @@ import { describeCustodians } from './custodians/operations/describe-custodians.
 import { putRules } from './custodians/operations/put-rules.ts';
 import { reviewAction } from './custodians/operations/review-action.ts';
 import type { CustodianParts } from './custodians/parts.ts';
+import { confirmDeclarations } from './custody/confirm-declarations.ts';
 import { listAccess } from './custody/list-access.ts';
 import { listEarlierHostNames } from './custody/list-host-names.ts';
 import { custodyOperations } from './custody/operations.ts';
@@ -65,6 +66,7 @@ const operatorOperations = ({
   getStatus(parts),
   testConnections(() => live.current),
   acknowledgeClock(parts),
+  confirmDeclarations(parts),
   reloadSettings(() => live.reload(), custodians.heldBack),
   eraseStorage(
     hasHistory,

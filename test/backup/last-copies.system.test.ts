@@ -105,6 +105,9 @@ test(
     await initRepository(site.path('second'), 'second');
     await site.use('data', 'second');
     const terminal = terminalOf(site.path('data'));
+    // This starts before the server has examined the objects.
+    const early = await terminal.run(`backup carry-over ${site.path('second')} ${site.path('second')}`);
+    assert.deepEqual([early.code, /No last copy/.test(early.output)], [3, false], early.output);
     const status = await terminal.statusWith(/LastCopyLeftBehind/);
     assert.match((await terminal.run('backup delete repo --yes')).output, /not deleted.*cannot read \(2\)/);
     await terminal.follow(await terminal.follow(status, 'carry-over', 3), 'admin scrub');

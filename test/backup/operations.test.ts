@@ -236,6 +236,20 @@ test('a drill is not reported as a recovery, which lockholm recover would promot
   assert.partialDeepStrictEqual(await call('DescribeRecovery'), { Pending: { UpToDate: true } });
 });
 
+test('the list of last copies is not final before the new chain has examined the objects', async () => {
+  const written = { continuous: { state: { newest: {} } } };
+  const unexamined = [{ kind: 'content', standing: 'replaceable' }];
+  const lastCopies = { listLeftBehind: async () => unexamined, describe: () => undefined };
+  for (const [situation, IsIncomplete] of [
+    [written, false],
+    [NO_REPOSITORY, false],
+    [{ ...written, parts: { lastCopies } }, true],
+    [DRILL, true],
+    [{}, true],
+  ] as const)
+    assert.partialDeepStrictEqual(await (await serverIn(situation)).call('ListLastCopies'), { IsIncomplete });
+});
+
 test('pruning does not shorten the record of a repository whose provider may keep everything', () => {
   const record: BackupRecord = {
     id: 'a',

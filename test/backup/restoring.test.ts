@@ -65,6 +65,23 @@ test('a target that is in use or cannot be created is refused, and unchanged', a
   await refuses({}, /another restore into \S+ is running/);
 });
 
+test('a restore records that it may lack declarations, unless it can read the last ones', async (t) => {
+  for (const [options, later, mayLack] of [
+    [{}, {}, undefined],
+    [{ at: 1 }, {}, undefined],
+    [{ isCopy: true }, {}, true],
+    [{ at: 1 }, { seal: 2 }, true],
+  ] as const) {
+    const { restore, point } = await backupOf(t);
+    await point(2, later);
+    assert.equal(
+      (await restore(options)).pendingRestore.mayLackFacts,
+      mayLack,
+      JSON.stringify([options, later]),
+    );
+  }
+});
+
 test('a restore that was killed can be run again', async (t) => {
   const { restore, folder, data } = await backupOf(t);
   await mkdir(join(folder, '.data.restoring'));

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { findOutdatedCopies } from '../../src/cli/doctor/recovery-copies.ts';
+import { compareCopies, findOutdatedCopies } from '../../src/cli/doctor/recovery-copies.ts';
 import { readAsRestored } from '../../src/cli/installation/outdated-copy.ts';
 
 test('a seal that shares its disk with its copy is a problem, if the backup would outlast that disk', () => {
@@ -20,4 +20,24 @@ test('a seal that shares its disk with its copy is a problem, if the backup woul
   assert.deepEqual(findingsWith(at('backup')), []);
   rmSync(at('safe/seal'));
   assert.deepEqual(findingsWith('s3://backups/lockholm'), []);
+});
+
+test('a copy with outdated access settings is reported, because --stolen would apply them', () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-copies-'));
+  const [file, safe] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'safe')];
+  mkdirSync(safe);
+  writeFileSync(file, 'data: data\n');
+  const settings = readAsRestored(file, file) ?? assert.fail('invalid settings');
+  for (const [line, isReported] of [
+    ['trusted-proxies: 10.0.0.1', true],
+    ['web-identity-issuers: [https://ci.example.com]', true],
+    ['backup-days: 3', false],
+    ['key-quota: 5', false],
+  ] as const) {
+    writeFileSync(join(safe, 'lockholm.yaml'), `data: data\n${line}\n`);
+    const found = compareCopies(settings, safe, file).some(
+      (each) => each && /is outdated/.test(each.Detail ?? ''),
+    );
+    assert.equal(found, isReported, line);
+  }
 });

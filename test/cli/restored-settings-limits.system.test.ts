@@ -26,9 +26,9 @@ test('a server with changed settings is restored from a copy of its backup', asy
     assert.match(fs.readFileSync(at('server/lockholm.service'), 'utf8'), /^TimeoutStopSec=223$/m);
   });
 
-  await t.test('the recovery folder gets the flags, but no value that the API process could forge', () => {
+  await t.test('the recovery folder gets the flags, but no value whose forgery could do harm', () => {
     const { backup, keyQuota, backupDays, signIn, facts } = read('safe');
-    assert.deepEqual([backup, keyQuota, backupDays, signIn], [at('new'), 50, 7, null]);
+    assert.deepEqual([backup, keyQuota, backupDays, signIn], [at('new'), 50, 90, null]);
     assert.notDeepEqual(facts, read('server').facts);
   });
 
@@ -44,7 +44,7 @@ test('a server with changed settings is restored from a copy of its backup', asy
     lose(...['new', read('server').data, read('server').seal].map((path) => path.replace(at('.'), '.')));
     // Without --yes, the command stops at its review of the settings.
     const stolen = `${RESTORE} --from backup --stolen`;
-    assert.match(await run(stolen, 2), /may be forged: .*backup-days.*sign-in.*Move that file away/s);
+    assert.match(await run(stolen, 2), /may be forged: .*trusted-proxies.*sign-in.*Move that file away/s);
     lose('server/lockholm.yaml');
     assert.match(await run(stolen, 2), /Settings that it trusts, from \S+safe\/lockholm.yaml/);
   });

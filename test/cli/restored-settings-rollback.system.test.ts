@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { pendingRestorePath } from '../../src/base/files/data-files.ts';
+import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { at, configOf, declared, edit, flagsOf, lose, read, run, start } from './restored-settings-site.ts';
 
@@ -44,7 +45,7 @@ test('a rollback keeps the newest declarations and the longest retention, and pr
   assert.deepEqual([trustedProxies, backupDays, objectsGraceDays], [earlier.trustedProxies, 90, 60]);
   assert.match(printed, /trusted-proxies: .*10\.0\.0\.1.* then, .*10\.0\.0\.2.* later/);
   assert.match(printed, /facts: .*courier.* then, .*archivist.* later/);
-  assert.match(printed, /declared after this backup ends.*lockholm custody declare/);
+  assert.doesNotMatch(printed, /declare --confirm/);
 });
 
 test('later settings with a wrong MAC are written nowhere', async () => {
@@ -62,7 +63,18 @@ test('a damaged newest recovery point does not hide the declarations before it',
   lose('server', 'safe');
   fs.cpSync(at('original-safe'), at('safe'), { recursive: true });
   fs.truncateSync(at(`backup/points/${fs.readdirSync(at('backup/points')).sort().at(-1)}`), 10);
-  await run(`${rollback} --new-backup ${at('second')}`, 3);
+  assert.match(await run(`${rollback} --new-backup ${at('second')}`, 3), /declare --confirm/);
   await start(t, 'server');
   assert.match(await run(`status --json ${config}`, 1), /archivist/);
+
+  // The damaged recovery point may have had a later declaration.
+  await run(`backup promote --yes ${config}`);
+  const env = { HOME: at('home'), AWS_SHARED_CREDENTIALS_FILE: at('safe/credentials') };
+  const created = await lockholm(['key', 'create', 'ledger'], { env });
+  assert.equal(created.code, 0, created.stderr);
+  const ask = (code: number) => run(`custody ask anybody alias/ledger ${config}`, code);
+  assert.match(await ask(4), /^Not known.*declare --confirm/s);
+  await run(`custody declare --confirm --root Ann ${config}`, 2);
+  await run(`custody declare --confirm ${config}`);
+  assert.match(await ask(0), /^No\./);
 });

@@ -322,7 +322,7 @@ test('a seal that needs shares stops the restore until they are given', async ()
   assert.equal(read('server').backupDays, 90);
 });
 
-test('after --stolen, all settings come from the recovery folder, and the differences are printed', async () => {
+test('after --stolen, all settings but longer retention periods come from the recovery folder, and the differences are printed', async () => {
   lose('server');
   fs.cpSync(at('safe'), at('stolen-safe'), { recursive: true });
   // The restore pauses before it starts a server whose certificate it cannot use.
@@ -334,9 +334,9 @@ test('after --stolen, all settings come from the recovery folder, and the differ
   );
   assert.match(
     printed,
-    /not trusted.*backup-days: 7 from \S+stolen-safe\/lockholm.yaml, not 90 from the backup/s,
+    /not trusted.*backup-days: 90 from the backup, not 7.*key-quota: \d+ from \S+stolen-safe\/lockholm.yaml, not 99 from the backup/s,
   );
-  assert.deepEqual([read('server').backupDays, read('server').signIn], [7, null]);
+  assert.deepEqual([read('server').backupDays, read('server').signIn], [90, null]);
   lose('files/xks.pem');
 });
 

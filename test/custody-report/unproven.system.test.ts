@@ -6,10 +6,15 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { rootArn } from '../../src/base/ids.ts';
 import type { Declared } from '../../src/custody-report/sources/records/declarations.ts';
 import { declarationsFor } from '../../src/custody-report/sources/tenant/declarations.ts';
+import { toIsoTime } from '../../src/custody-rules/basis.ts';
 import { recordExport } from '../../src/kms/model/export-receipts.ts';
+import { confirmDeclarations } from '../../src/operator/custody/confirm-declarations.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
+import { RESTORE_ROW, restoreTable } from '../../src/platform/auth/suspension/restore-record.ts';
 import { importing, plain } from '../kms/importing.ts';
+import { newCall } from '../support/calls.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
+import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { backupAt, declare, type Given, HOST, machine, reporterOf, withCredential } from './collected.ts';
 
 const kms = await startKms();
@@ -114,6 +119,35 @@ test('a restore loses the record of later reads', async () => {
   kms.clock.time += 1000;
   assert.equal(await level(OTHER_ACCOUNT, earlier, { backups }), 'not-known');
   assert.equal(await level(OTHER_ACCOUNT, await newKey(), { backups }), 'no');
+});
+
+test('the gap of a restore is named with its period, and gets no advice that deletes anything', async () => {
+  const key = await newKey();
+  const [from, to] = [kms.clock.time, kms.clock.time + 3_600_000];
+  const backups = [
+    backupAt(from, { kind: 'unknown', completed: to }),
+    backupAt(from, { kind: 'repository' }),
+  ];
+  const answer = await reporterOf(kms, { backups }).ask(OTHER_ACCOUNT, key);
+  assert.equal(answer.level, 'not-known');
+  const text = JSON.stringify(answer);
+  assert.ok(text.includes(`between ${toIsoTime(from)} and ${toIsoTime(to)}`), text);
+  assert.match(text, /restored from a backup/);
+  assert.doesNotMatch(text, /backup delete|remove backups|key rekey/);
+});
+
+test('no answer is "No" until the declarations that a restore may lack are confirmed', async (t) => {
+  const key = await newKey();
+  t.after(() => deleteRow(kms.rows, restoreTable.name, RESTORE_ROW));
+  await overwriteRow(kms.rows, restoreTable.name, RESTORE_ROW, { time: 1, mayLackFacts: true });
+  for (const sources of [{}, { viewer: ACCOUNT }]) {
+    const answer = await reporterOf(kms, { sources }).ask(OTHER_ACCOUNT, key);
+    assert.equal(answer.level, 'not-known');
+    assert.match(JSON.stringify(answer), /custody declare --confirm/);
+    assert.doesNotMatch(JSON.stringify(answer), /backup delete|key rekey/);
+  }
+  await confirmDeclarations(kms).run({}, newCall({ commit: (change) => kms.rows.commit(change) }), null);
+  assert.equal(await level(OTHER_ACCOUNT, key), 'no');
 });
 
 test('sessions and access keys from a gap in the journal can use later keys', async () => {

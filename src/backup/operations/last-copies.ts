@@ -1,6 +1,6 @@
 /** The operator operations behind `lockholm backup carry-over` and `lockholm backup mark-lost`. */
 
-import { listOf, oneOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { flag, listOf, oneOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { carriedFilesShape } from '../last-copies/carry.ts';
@@ -9,7 +9,7 @@ import { namesFiles } from '../last-copies/records.ts';
 import type { BackupParts } from '../status.ts';
 
 /** Returns the last copies that the current chain lacks, and cannot get from the server. */
-export const listLastCopies = ({ lastCopies, path }: BackupParts) =>
+export const listLastCopies = ({ lastCopies, path, continuous, suspension }: BackupParts) =>
   operatorOperation({
     name: 'ListLastCopies',
     input: structure({}),
@@ -27,13 +27,20 @@ export const listLastCopies = ({ lastCopies, path }: BackupParts) =>
         ),
         /** Names the copies, with the next steps. */
         Advice: text,
+        /** Whether the server has yet to copy some data to its repository, and so may find more. */
+        IsIncomplete: flag,
       },
       ['Repository', 'Advice'],
     ),
     readOnly: true,
     audit: [],
     async run() {
-      const copies = (await lastCopies.listLeftBehind()).filter(isAtRisk);
+      // A chain records what it has left behind before its first recovery point, so read in this order.
+      const hasBegun =
+        continuous === undefined ||
+        (suspension.serverAllows('production') && continuous.state.newest !== undefined);
+      const left = await lastCopies.listLeftBehind();
+      const copies = left.filter(isAtRisk);
       const advice = lastCopies.describe(copies);
       return {
         ...(path !== null && { Repository: path }),
@@ -44,6 +51,7 @@ export const listLastCopies = ({ lastCopies, path }: BackupParts) =>
           Files: await lastCopies.filesOf(copy),
         })),
         ...(advice !== undefined && { Advice: advice }),
+        IsIncomplete: !hasBegun || copies.length < left.length,
       };
     },
   });

@@ -22,7 +22,8 @@ import { generationOf } from '@lockholm/s3';
 import { decodeState, domainRow } from '@lockholm/seal-rotation/domain-keys/state-row';
 import { BackupError } from '../errors.ts';
 import { copyRecordTable, copyRowId } from '../last-copies/records.ts';
-import { type ArchiveProof, proofRow } from '../repository/archive.ts';
+import { type ArchiveProof, isOutline, proofRow } from '../repository/archive.ts';
+import { findNewestRecoveryPoint } from '../repository/newest.ts';
 import { withProgress } from '../repository/progress.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { snapshotWarnings, staleClusterText } from '../repository/recovery-point.ts';
@@ -263,6 +264,7 @@ interface LaterHistory {
   readonly isBeforeTheft: boolean;
   /** Whether the restored state is the server's last one. If not, the restore is a rollback. */
   readonly isNewest: boolean;
+  readonly mayLackFacts: boolean;
 }
 
 /** Decides whether the restore is a rollback. For a chosen time, it also saves the calls that are undone. */
@@ -283,7 +285,22 @@ async function examineLaterHistory({
   // No saved setting is trusted after a theft.
   const needsSettings = options.needsLaterSettings && at !== undefined && !isStolen && !isBeforeTheft;
   const settings = needsSettings ? await findLaterSettings(repository, point) : undefined;
-  return { archives, settings, isBeforeTheft, isNewest };
+  const mayLackFacts =
+    !isNewest &&
+    !selection &&
+    (isCopy || isBeforeTheft || point.isOnDemand || (await endsUnreadably(repository, point, plan)));
+  return { archives, settings, isBeforeTheft, isNewest, mayLackFacts: mayLackFacts === true };
+}
+
+/** Whether the repository's last state is damaged, or needs a later seal than `point`. */
+async function endsUnreadably(
+  repository: Repository,
+  point: RecoveryPoint,
+  plan: RestorePlan,
+): Promise<boolean> {
+  const { head, damaged } = await findNewestRecoveryPoint(repository);
+  if (head === undefined || isOutline(head) || head.summary.seal !== point.seal) return true;
+  return damaged.length + plan.damage.length > 0;
 }
 
 interface StepResults {
@@ -320,6 +337,7 @@ async function describePendingRestore(
   if (options.isStolen) pending.isStolen = true;
   if (options.keepsRetention) pending.keepsRetention = true;
   if (history.isBeforeTheft) pending.predatesTheft = true;
+  if (history.mayLackFacts) pending.mayLackFacts = true;
   if (history.archives.length > 0) pending.laterSuspensions = await findLaterSuspensions(files.folder);
   if (history.settings) pending.laterSettings = restoreProof(history.settings.row);
   if (options.database) pending.store = 'filled';

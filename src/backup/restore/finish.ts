@@ -14,7 +14,12 @@ import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { AUTHORITY_ROW, authorityTable } from '@lockholm/platform/auth/stored-authority-row';
-import { RESTORE_ROW, restoreTable } from '@lockholm/platform/auth/suspension/restore-record';
+import {
+  RESTORE_ROW,
+  type RestoreOrigin,
+  type RestoreRecord,
+  restoreTable,
+} from '@lockholm/platform/auth/suspension/restore-record';
 import { reportTheft } from '@lockholm/platform/auth/theft';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { isDamaged } from '@lockholm/platform/database/damage';
@@ -67,13 +72,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
     const clusters = await parts.clusters.restore(pendingRestore.clusters, isInPlace(pendingRestore));
     const change = joinChanges(
       restoreTable.upsert(RESTORE_ROW, before, {
-        id,
-        time,
-        newestPoint,
-        ...(pendingRestore.isRecovery && { isRecovery: true }),
-        ...(pendingRestore.store === 'kept' && { isKept: true }),
-        ...(pendingRestore.isCopy && { isCopy: true }),
-        ...(pendingRestore.predatesTheft && { predatesTheft: true }),
+        ...originOf(pendingRestore, before?.value),
         ...(await readRetention(pendingRestore, rows)),
         started,
         postdatedKeys,
@@ -114,6 +113,21 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
     await commitWithEvent(parts, { ...own, copies }, (event) => rows.commit({ ...change, event }));
   }
 }
+
+/** Returns what the record keeps of the pending restore. `before` is the record of an earlier restore. */
+const originOf = (
+  pending: PendingRestore,
+  before: RestoreRecord | undefined,
+): RestoreOrigin & Pick<RestoreRecord, 'isKept'> => ({
+  id: pending.id,
+  time: pending.time,
+  newestPoint: pending.newestPoint,
+  ...(pending.isRecovery && { isRecovery: true }),
+  ...(pending.store === 'kept' && { isKept: true }),
+  ...(pending.isCopy && { isCopy: true }),
+  ...(pending.predatesTheft && { predatesTheft: true }),
+  ...((pending.mayLackFacts || before?.mayLackFacts) && { mayLackFacts: true }),
+});
 
 /**
  * Returns the change that records a theft. It is part of the commit that suspends the accounts, so no state

@@ -1,11 +1,13 @@
 /**
  * Determines how an outdated copy of the configuration file would affect a restore. Only the settings that a
- * restore takes from the recovery folder matter (`restoredFrom` in settings/row.ts).
+ * restore takes from the recovery folder matter (`restoredFrom` in settings/row.ts). After a compromise, that
+ * includes the access settings.
  */
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { TextFileError } from '@lockholm/base/files/text-file';
 import type { Consequence } from '@lockholm/settings/row';
+import { isRetention, savedSettings } from '@lockholm/settings/saved';
 import { loadSettings, type Settings, SettingsError } from '@lockholm/settings/settings';
 import { settingRows } from '@lockholm/settings/table';
 import { readSettingsCopy } from './settings-copy.ts';
@@ -30,7 +32,14 @@ export function findHarm(saved: Settings, present: Settings): Harm | undefined {
         text: `a restore would ${outcome} without the change of ${[...keys].join(', ')}`,
       };
   }
-  return undefined;
+  const access = savedSettings.filter(
+    (row) => row.needsApproval && !isRetention(row) && changed.some(({ name }) => name === row.name),
+  );
+  if (access.length === 0) return undefined;
+  return {
+    consequence: 'unsafe',
+    text: `a restore after a compromise would undo the change of ${access.map(({ key }) => key).join(', ')}`,
+  };
 }
 
 /**

@@ -6,7 +6,7 @@
 
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { savedSettings, writtenValue } from '@lockholm/settings/saved';
+import { isLongerRetention, isRetention, savedSettings, writtenValue } from '@lockholm/settings/saved';
 import { DeclarationsFile } from '../installation/declarations-file.ts';
 import { readAsRestored } from '../installation/outdated-copy.ts';
 import { SETTINGS_COPY } from '../setup/recovery-folder.ts';
@@ -15,7 +15,8 @@ import type { RestoreDraft } from './plan.ts';
 
 /**
  * Returns the recovery folder's value of each setting that may have come from a backup: the machine's
- * configuration file has another value, and no flag gives one.
+ * configuration file has another value, and no flag gives one. A longer retention period does not count,
+ * because a forged one only delays erasure.
  */
 function findReplacedValues({ recovery, layout, changes }: RestoreDraft) {
   const [copy, own] = [join(recovery, SETTINGS_COPY), layout.settings].map((path) =>
@@ -24,6 +25,7 @@ function findReplacedValues({ recovery, layout, changes }: RestoreDraft) {
   if (copy === undefined || own === undefined) return [];
   return savedSettings
     .filter(({ key, name }) => !(key in changes) && !isDeepStrictEqual(copy[name], own[name]))
+    .filter((row) => !(isRetention(row) && isLongerRetention(row.key, own[row.name], copy[row.name])))
     .map((row) => ({ key: row.key, value: writtenValue(row, copy[row.name]) }));
 }
 

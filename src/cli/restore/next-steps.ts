@@ -7,7 +7,7 @@ import { selectCommands, startCommand } from '../setup/summary.ts';
 import { print, quoteForShell } from '../terminal/output.ts';
 import { terminal } from '../terminal/prompt.ts';
 import type { RestorePlan } from './plan.ts';
-import { PREDATES_THEFT, promotionCommands, upToDateAdvice } from './promotion.ts';
+import { MISSING_FACTS, PREDATES_THEFT, promotionCommands, upToDateAdvice } from './promotion.ts';
 
 /**
  * Prints the steps under the heading "Next". They have `--up-to-date` only if the operator has confirmed on a
@@ -56,6 +56,7 @@ export function showNextSteps(
     print(
       'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
     );
+  if (pending.mayLackFacts) print(MISSING_FACTS);
   if (pending.predatesTheft) print(PREDATES_THEFT);
   else if (!isContinued)
     print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');

@@ -77,6 +77,10 @@ export const upToDateAdvice = (time: number): readonly string[] => [
   `Nor use it if the old server’s log from that time on is lost or incomplete, or contains "${UNSAVED_CHANGE}".`,
 ];
 
+export const MISSING_FACTS =
+  'Facts that were declared after this backup ends, or after a later rotation of the seal, are missing. ' +
+  'No custody answer is "No" until you have repeated them, and run: lockholm custody declare --confirm';
+
 /** The warning that a restore prints if its state is from before a reported theft. */
 export const PREDATES_THEFT =
   'This state is from before a reported theft, so it has the stolen seal and access keys. The promotion records the theft again, and no account can be resumed until it is secured: see docs/operations/incident-response.md.';

@@ -36,10 +36,6 @@ import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { type RestorePlan, readEarlierRestore } from './plan.ts';
 
-const MISSING_FACTS =
-  'Facts that were declared after this backup ends, or after a later rotation of the seal, are missing. ' +
-  'Repeat them with lockholm custody declare before you rely on a custody report.';
-
 /** A setting whose saved value is not the planned one. Both values are as in the configuration file. */
 interface Difference {
   readonly row: SavedSetting;
@@ -58,12 +54,15 @@ export async function chooseSavedSettings(plan: RestorePlan, findShares: FindSha
   const pending = await readEarlierRestore(readable.data);
   // An attacker who has the seal can compute any MAC.
   const isTrusted = !pending?.isStolen && !pending?.predatesTheft;
-  // After a rollback, the configuration file may be newer than the saved values, and erasure is permanent.
-  const mayEraseEarly = ({ row, saved, planned }: Difference): boolean =>
-    pending?.newestPoint === null && isRetention(row) && !isLongerRetention(row.key, saved, planned);
+  // Erasure is permanent, and a forged longer period only delays it. After a rollback, the configuration file
+  // may be newer than the saved values.
+  const isSafe = ({ row, saved, planned }: Difference): boolean =>
+    isRetention(row)
+      ? isLongerRetention(row.key, saved, planned) || (isTrusted && pending?.newestPoint !== null)
+      : isTrusted;
   // This machine's own file is the operator's latest word, except on values that another node may have set.
   const isTaken = ({ row }: Difference): boolean =>
-    isTrusted && !(row.key in plan.changes) && (!isOwnFile || (row.isShared && readable.store !== null));
+    !(row.key in plan.changes) && (!isOwnFile || (row.isShared && readable.store !== null));
   try {
     const restored = await findRow(readable, { table: savedSettingsTable.name, id: SAVED_SETTINGS_ROW });
     const later = pending?.laterSettings && rowOfProof(pending.laterSettings);
@@ -74,13 +73,14 @@ export async function chooseSavedSettings(plan: RestorePlan, findShares: FindSha
     }
     const values = afterRollback(valuesOf(restored), valuesOf(later));
     const differences = findDifferences(values, plan.settings);
-    const taken = differences.filter((each) => isTaken(each) && !mayEraseEarly(each));
-    if (taken.length > 0) await verify(stored, pending, readable, findShares);
+    const taken = differences.filter((each) => isTaken(each) && isSafe(each));
+    if (isTrusted && taken.length > 0) await verify(stored, pending, readable, findShares);
     if (!isOwnFile) printLaterChanges(valuesOf(restored), valuesOf(later));
-    if (!isOwnFile && pending?.newestPoint === null) printNotice(MISSING_FACTS);
     if (differences.length > 0) {
       print(
-        isTrusted ? 'These settings differ:' : 'These settings differ, and the backup’s are not trusted:',
+        isTrusted
+          ? 'These settings differ:'
+          : 'These settings differ, and the backup’s are not trusted, except for longer retention periods:',
       );
       for (const each of differences) print(`  ${describeDifference(each, taken.includes(each), plan)}`);
     }

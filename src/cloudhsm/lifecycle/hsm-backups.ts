@@ -215,7 +215,10 @@ async function checkFile(host: HostClient, row: BackupRecord): Promise<Uint8Arra
 export const onceStarted = <T>(host: HostClient, call: () => Promise<T>): Promise<T> =>
   retry(call, {
     isTransient: (error) =>
-      host.machine === undefined && error instanceof HsmError && error.code === 'unavailable',
+      host.machine === undefined &&
+      host.isOpened &&
+      error instanceof HsmError &&
+      error.code === 'unavailable',
     attempts: 50,
     pauseMs: 200,
   });

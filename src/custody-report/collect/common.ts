@@ -8,6 +8,7 @@ import type { Fact } from '@lockholm/custody-rules/facts';
 import { People } from '@lockholm/custody-rules/people';
 import type { DeclarationsEntry } from '@lockholm/platform/audit/views/declarations';
 import { type Account, listAccounts } from '@lockholm/platform/auth/accounts';
+import { getLastRestore } from '@lockholm/platform/auth/suspension/restore-record';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { getRules, type RulesRecord } from '@lockholm/platform/service/custodians/rules';
 import { s3RootTable } from '@lockholm/s3';
@@ -121,6 +122,7 @@ export async function readCommon(sources: Sources, isLaterPage: boolean, reach?:
   const accessPeriods = accessPeriodsOf(history, known);
   const proxies = await XksProxies.open(rows);
   const lostDeclarations = missingDeclarations(entries, history);
+  const restore = (await getLastRestore(rows))?.value;
   const stolen = await Stolen.open(rows, accounts);
   const graph = reach ?? (await Reach.open(sources));
   const common = {
@@ -158,6 +160,7 @@ export async function readCommon(sources: Sources, isLaterPage: boolean, reach?:
       credentials: [...credentials, ...proxies.credentials],
       reach: graph,
       hasLostDeclarations: lostDeclarations.length > 0,
+      unconfirmedSince: restore?.mayLackFacts && restore.time,
     }),
   };
   return { ...common, accounts: new Map(accounts.map((each) => [each.id, each])) };

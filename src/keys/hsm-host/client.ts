@@ -104,6 +104,11 @@ export class HostClient {
     return this.#machineId;
   }
 
+  /** Whether `open` has been called. On a restored server, that happens at the promotion. */
+  get isOpened(): boolean {
+    return this.#identity !== undefined;
+  }
+
   get isClosed(): boolean {
     return this.#closed;
   }

@@ -11,6 +11,7 @@ import type { Term } from '../../../src/base/scheduling/term.ts';
 import { trustedAddress } from '../../../src/cli/hsm-client/cluster.ts';
 import type { CloudHsm } from '../../../src/cloudhsm/dependencies.ts';
 import { destroyBackup, eraseLeftBackups } from '../../../src/cloudhsm/lifecycle/backup-jobs.ts';
+import { onceStarted } from '../../../src/cloudhsm/lifecycle/hsm-backups.ts';
 import type { BackupTimer } from '../../../src/cloudhsm/model/timers.ts';
 import { serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
@@ -231,3 +232,16 @@ for (const [hosts, message] of [
       message,
     );
   });
+
+test('a call does not wait for a local host that a restored server may not start yet', async () => {
+  const host = new HostClient({ requestPair: () => undefined });
+  let calls = 0;
+  const call = () => {
+    if (++calls === 3) return Promise.resolve('started');
+    return host.call('checkBackup', { backupId });
+  };
+  await assert.rejects(onceStarted(host, call as () => Promise<unknown>), { code: 'unavailable' });
+  assert.equal(calls, 1);
+  host.open('server');
+  assert.equal(await onceStarted(host, call as () => Promise<unknown>), 'started');
+});

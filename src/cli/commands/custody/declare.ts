@@ -24,7 +24,7 @@ import { addProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { findFileToChange } from '../../client/file-to-change.ts';
-import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
+import { callOperator, callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import {
   type Answers,
   answered,
@@ -128,6 +128,10 @@ const defineCommand = (custody: Command) =>
           '--off-site-since <time>',
           'the time of the oldest data in any run of the off-site backup, as printed by backup verify',
         )
+        .option(
+          '--confirm',
+          'after a restore that may lack later declarations: confirm that the facts in force are complete',
+        )
         .addOption(
           new Option('--by <name>', 'who makes this declaration').default(processUser(), 'your user name'),
         )
@@ -166,6 +170,7 @@ export async function declare(
   // With `--config`, act as the operator even without a data folder, because the server may not have started
   // yet. That does not apply to the option's default, the file next to LOCKHOLM_DATA.
   const isDefault = config === (env.LOCKHOLM_DATA && findFileBeside(data, env));
+  if (options.confirm) return confirmFacts(data, options);
   const isForNewServer = config !== undefined && !isDefault && !options.profile && !options.endpointUrl;
   if (!isForNewServer && (await actsAsTenant({ ...options, data })))
     return declareAsTenant({ ...options, data, machine: options.machine }, on);
@@ -176,6 +181,17 @@ export async function declare(
     );
   const target = await DeclarationsFile.open(await findFileToChange({ config, data: options.data }, env));
   await declareAsOperator({ ...options, data, machine: options.machine ?? hostname() }, target, on);
+}
+
+async function confirmFacts(data: string, options: Options): Promise<void> {
+  if (answered(options).length > 0 || options.profile || options.endpointUrl)
+    throw new Failure(
+      'Declare the missing facts first, and then run --confirm alone on the server.',
+      EXIT_USAGE,
+    );
+  await callOperator(data, 'ConfirmDeclarations', {});
+  if (options.json) printJson({});
+  else print('Custody reports now rely on the declared facts, which lockholm status lists.');
 }
 
 /** Writes the answers to the configuration file as facts, and applies them to the server if it is running. */

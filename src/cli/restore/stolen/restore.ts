@@ -100,11 +100,12 @@ export async function restoreStolenServer(
   const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
   const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
   await saveProgress(plan.layout, progress);
-  // This only prints the differences, because no saved setting of a compromised server is trusted.
-  if (earlier === undefined) await chooseSavedSettings(plan, options.findShares);
+  // Of a compromised server's saved settings, this takes only longer retention periods.
+  const chosen =
+    existsSync(plan.layout.settings) && earlier ? plan : await chooseSavedSettings(plan, options.findShares);
   // Skip the step that sets the data's owner if the server has already started. It owns its files by then,
   // and may be changing them.
-  const steps = machineSteps(plan, progress.seal).filter(
+  const steps = machineSteps(chosen, progress.seal).filter(
     ([what]) => what !== 'data' || plan.source !== 'survived',
   );
   await runSteps(steps, false);

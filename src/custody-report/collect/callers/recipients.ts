@@ -5,8 +5,9 @@
  * existed at the time, so it does not count for objects that were written later.
  */
 
+import { toIsoTime } from '@lockholm/custody-rules/basis';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '@lockholm/custody-rules/doubts';
-import { ANYBODY, sseS3Name, XKS_CAUSE, XKS_PROVIDER } from '@lockholm/custody-rules/names';
+import { ANYBODY, RESTORE_CAUSE, sseS3Name, XKS_CAUSE, XKS_PROVIDER } from '@lockholm/custody-rules/names';
 import type { People } from '@lockholm/custody-rules/people';
 import { UNKNOWN_POOL } from '@lockholm/ebs';
 import type { Delivery } from '@lockholm/platform/audit/views/deliveries';
@@ -27,6 +28,8 @@ export interface RecipientParts {
   readonly backups: readonly KnownBackup[];
   readonly credentials: readonly Credentials[];
   readonly hasLostDeclarations: boolean;
+  /** The restored time, if declarations after it may be missing, and nobody has confirmed the facts since. */
+  readonly unconfirmedSince: number | undefined;
 }
 
 const LATER_OBJECTS = 'Ask about an object that was written after that read, or delete the older ones.';
@@ -34,6 +37,7 @@ const LATER_OBJECTS = 'Ask about an object that was written after that read, or 
 /** An origin that may have received data, with the reason and the step that resolves the doubt. */
 interface Recipient extends Doubt {
   readonly origin: string;
+  readonly cause?: string;
 }
 
 const doubts = (origins: readonly string[], because: string, settle = NEW_DATA): readonly Recipient[] =>
@@ -50,18 +54,61 @@ export async function findRecipients(
 ): Promise<readonly Recipient[]> {
   const { question, keys } = related;
   const { readers, hasGap } = await findRecordedReaders(parts, related, others);
-  const byProxy = await proxyHolders(parts, question, keys, hasGap);
-  const unrecorded = hasGap ? possibleReaders(parts.reach, related) : [];
+  const restores = findRestoreGaps(parts.backups, related);
+  const byProxy = await proxyHolders(parts, question, keys, hasGap || restores.length > 0);
+  const possible = hasGap || restores.length > 0 ? possibleReaders(parts.reach, related) : [];
   const settleRead = question.bucketKeys?.length ? LATER_OBJECTS : NEW_DATA;
   return [
+    ...unconfirmedFacts(parts),
     ...doubts(readers, 'may have received plaintext or a data key, and kept it', settleRead),
     ...doubts(byProxy.provider, 'may have kept data keys that it received through an XKS proxy').map(
       (each) => ({ ...each, cause: XKS_CAUSE }),
     ),
     ...doubts(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
     ...snapshotRecipients(parts.sources, question),
-    ...doubts(unrecorded, 'may have read it at a time that the audit log no longer covers'),
+    ...(hasGap
+      ? doubts(possible, 'may have read it at a time that the audit log no longer covers')
+      : possible.map((origin) => ({ origin, ...describeRestoreGaps(restores) }))),
     ...unknownRecipients(parts, related),
+  ];
+}
+
+/**
+ * Returns the rollbacks (listed as backups of the kind `unknown`) that have lost log entries from a time at
+ * which the subject existed. A rollback also invalidates the credentials that those entries recorded, so its
+ * gap ends with the restore.
+ */
+const findRestoreGaps = (
+  backups: readonly KnownBackup[],
+  { places }: RelatedPlaces,
+): readonly KnownBackup[] =>
+  backups.filter(
+    ({ kind, completed = Infinity }) => kind === 'unknown' && places.some(({ since }) => since <= completed),
+  );
+
+function describeRestoreGaps(restores: readonly KnownBackup[]): Omit<Recipient, 'origin'> {
+  const periods = restores.map(({ created, completed }) =>
+    completed === undefined
+      ? `after ${toIsoTime(created)}`
+      : `between ${toIsoTime(created)} and ${toIsoTime(completed)}`,
+  );
+  return {
+    because: `may have read it ${periods.join(', or ')}, which the audit log lacks because the server was restored from a backup`,
+    settle:
+      'This gap alone needs no change. Only the old server’s audit log could show whether anyone was given access in that period. Keys and buckets that were created after the restore are not affected.',
+    cause: RESTORE_CAUSE,
+  };
+}
+
+function unconfirmedFacts({ unconfirmedSince, sources }: RecipientParts): readonly Recipient[] {
+  if (unconfirmedSince === undefined) return [];
+  return [
+    {
+      origin: ANYBODY,
+      because: `may have access that was declared after ${toIsoTime(unconfirmedSince)}, which the restored backup lacks`,
+      settle: `${sources.viewer ? 'Have the operator repeat' : 'Repeat'} any later declarations, and then run lockholm custody declare --confirm.`,
+      cause: RESTORE_CAUSE,
+    },
   ];
 }
 
@@ -199,14 +246,9 @@ async function proxyHolders(
  * accounts. Returns -1 if there is no such period.
  */
 function lastGap(parts: RecipientParts, accounts: ReadonlySet<string>): number {
-  const { reach, backups, credentials } = parts;
+  const { reach, credentials } = parts;
   const gap = reach.issued.unknownUntil;
   // An access key that was issued during a gap in the log is still valid, so the gap has not ended.
   if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
-  // A rollback of the database (listed as a backup of the kind `unknown`) loses the later log entries, but
-  // also invalidates the credentials that they recorded.
-  const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
-    kind === 'unknown' ? completed : [],
-  );
-  return Math.max(gap < 0 ? gap : gap + MAX_SESSION_MS, ...rollbacks);
+  return gap < 0 ? gap : gap + MAX_SESSION_MS;
 }

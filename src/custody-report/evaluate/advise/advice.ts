@@ -16,8 +16,9 @@
 
 import type { OptionId } from '@lockholm/base/aws/shapes/lockholm';
 import type { Evaluation } from '@lockholm/custody-rules/evaluate-facts';
+import type { Fact } from '@lockholm/custody-rules/facts';
 import { compareLevels, isSafe, isYes, type Level } from '@lockholm/custody-rules/levels';
-import { XKS_CAUSE } from '@lockholm/custody-rules/names';
+import { RESTORE_CAUSE, XKS_CAUSE } from '@lockholm/custody-rules/names';
 import { joinWords } from '@lockholm/custody-rules/party-names';
 import type { RemovedPermits } from '../../collect/access.ts';
 import { isPresent } from '../../collect/subjects.ts';
@@ -86,7 +87,8 @@ const MOVE_PROVIDERS_DATA =
 export async function advise(request: AdviceRequest): Promise<Advice | undefined> {
   const { level, actors, levelRater } = request;
   const isYours = actors.some((actor) => groupOfActor(levelRater.evaluation, actor) === 'yours');
-  if (level === 'no' || (isYours && level !== 'permanently')) return undefined;
+  const simulator = new Simulator(request);
+  if (await needsNoChange(request, isYours, simulator)) return undefined;
 
   const inPlace = isYours ? againstExtraction(request) : await againstOthers(request);
   const withoutMove: Attempt = { above: level, option: undefined };
@@ -96,7 +98,6 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
     isYours || isSafe(level)
       ? [withoutMove]
       : [...againstSeizure, withoutMove, ...(await attemptsToMove(request))];
-  const simulator = new Simulator(request);
   for (const { above, option, shortcut } of attempts) {
     const isAlreadyThere = option === 'own-server' && request.found.supposed?.isOnOwnServer;
     const move = option && !isAlreadyThere ? [moveTo(option, request, shortcut)] : [];
@@ -106,6 +107,29 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
     if (plan !== undefined) return adviceOf(plan, isAlreadyThere ? undefined : option, request, simulator);
   }
   return undefined;
+}
+
+const needsNoChange = async (
+  request: AdviceRequest,
+  isYours: boolean,
+  simulator: Simulator,
+): Promise<boolean> =>
+  request.level === 'no' ||
+  (isYours && request.level !== 'permanently') ||
+  isOnlyFromRestore(request, simulator);
+
+/**
+ * Whether the answer is "Not known" only because a restore lacks records. That is no evidence of access, so
+ * it does not justify a move, whose steps delete backups.
+ */
+async function isOnlyFromRestore(
+  { level, collected }: AdviceRequest,
+  simulator: Simulator,
+): Promise<boolean> {
+  const isOfRestore = (fact: Fact) => fact.fact === 'unproven' && fact.cause === RESTORE_CAUSE;
+  if (level !== 'not-known' || !collected.facts.facts.some(isOfRestore)) return false;
+  const changeFacts = (facts: readonly Fact[]) => facts.filter((fact) => !isOfRestore(fact));
+  return isSafe((await simulator.standingAfter([{ what: '', impact: [], steps: [], changeFacts }])).level);
 }
 
 const isBySeizure = ({ level, levelRater, actors, question }: AdviceRequest): boolean =>

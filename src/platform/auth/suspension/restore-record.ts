@@ -25,6 +25,11 @@ export interface RestoreOrigin {
    * The first start does not, so that the operator can still copy data out with a new access key.
    */
   readonly predatesTheft?: true;
+  /**
+   * Set if the original server may have had later declarations for the custody report, which the restore
+   * could not read. The record keeps it, also through later restores, until the operator confirms the facts.
+   */
+  readonly mayLackFacts?: true;
 }
 
 export interface RestoreRecord extends RestoreOrigin {

@@ -92,6 +92,7 @@ export const declarations = {
   CheckVolumes: { reveals: 'damage', writes: 'nothing' },
   ClaimStorage: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   CompareEncryption: { reveals: 'inventory', writes: 'nothing' },
+  ConfirmDeclarations: { reveals: 'nothing', writes: 'server' },
   CreateAccessKey: { reveals: 'credential', writes: 'access', action: 'credentials' },
   CreateAccount: { reveals: 'credential', writes: 'access', action: 'accounts' },
   CreateBackup: { reveals: 'server', writes: 'on-demand-backup' },
