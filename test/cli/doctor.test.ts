@@ -12,7 +12,8 @@ import { setUp } from './doctor-checks.ts';
 for (const [present, saved, expected] of [
   ['log-level: debug\nkey-quota: 5', '', 'ok'],
   ['# A comment.', '', 'ok'],
-  ['trusted-proxies: 10.0.0.1\nanonymous-requests: 0\nbackup-days: 90', '', 'ok'],
+  ['anonymous-requests: 0\nbackup-days: 90', '', 'ok'],
+  ['', 'trusted-proxies: 10.0.0.1', 'note'],
   ['hsm-port: 3000', '', 'ok'],
   ['', 'sandbox: off', 'note'],
   ['listen: 127.0.0.1:1', '', 'note'],
