@@ -14,6 +14,7 @@ import { type Flags, newProgram, resolveDataFolders, runProgram } from '@lockhol
 import { addVersionFlag } from '@lockholm/cli/program/version';
 import { EXIT_USAGE, Failure } from '@lockholm/cli/terminal/failure';
 import type { KindName } from '@lockholm/platform/machines/names';
+import type { DrillOptions } from '@lockholm/server/drill/contract';
 import { backupBucket } from '@lockholm/settings/backup';
 import { loadDataFolder, loadSettings, type Settings, type WrittenRow } from '@lockholm/settings/settings';
 import { IN_MEMORY, writtenRows } from '@lockholm/settings/table';
@@ -80,6 +81,9 @@ const backupSettings: BackupSettings = {
   key: async (given, findShares) =>
     (await import('@lockholm/server/key-host/commands')).fetchBackupKey(settingsFor(given), findShares),
 };
+
+const runDrill = async (given: Flags, options: DrillOptions) =>
+  (await import('@lockholm/server/drill/run')).runDrill(serverSettingsFor(given), options);
 
 const keyHost: KeyHostParts = {
   async start(given) {
@@ -209,8 +213,7 @@ const commands = new Map<string, Register>([
       (await import('@lockholm/cli/commands/backup')).registerBackup(
         program,
         backupSettings,
-        async (given, options) =>
-          (await import('@lockholm/server/drill/run')).runDrill(serverSettingsFor(given), options),
+        runDrill,
         (given) => async (options, closing) =>
           (await import('@lockholm/server/drill/retrieval')).openRetrieval(
             serverSettingsFor(given),
@@ -222,7 +225,7 @@ const commands = new Map<string, Register>([
   [
     'recover',
     async (program) =>
-      (await import('@lockholm/cli/commands/recover')).registerRecover(program, backupSettings),
+      (await import('@lockholm/cli/commands/recover')).registerRecover(program, backupSettings, runDrill),
   ],
   [
     'seal',

@@ -48,7 +48,7 @@ export const captureGraceMs = (backupVolumeInterval: number): number =>
   backupVolumeInterval * 1000 + STALE_MS.repository;
 
 const RESUME_ADVICE =
-  'The restore may have brought back access that was revoked. Review and resume each account: see docs/operations/recovery.md#go-back-to-an-earlier-time.';
+  'The restore may have brought back access that was revoked. Run `lockholm recover`, which shows that and resumes the accounts.';
 
 export const backupProblems: Problems<WatchedBackup, BackupState> = {
   async read(backup) {
@@ -140,7 +140,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up yet.',
       advice:
         'Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. ' +
-        'If the server is lost before that, promote its successor without `--up-to-date`.',
+        'If the server is lost before that, repeat that change on its successor before you resume the accounts.',
       detect: ({ continuous, path }) => (continuous?.hasLateChanges ? (path ?? undefined) : undefined),
     },
     BackupContentBehind: {
@@ -204,7 +204,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       summary:
         'The server was restored but has not been promoted, so it writes no backups and runs no HSMs or scheduled jobs.',
       advice:
-        'If it replaces a lost server, promote it: see docs/operations/recovery.md#resume-the-accounts. If this is a restore drill, stop the server when you are done.',
+        'If it replaces a lost server, run `lockholm recover`. If this is a restore drill, stop the server when you are done.',
       detect: ({ suspension, settings }) =>
         !suspension.serverAllows('production') ? settings.data : undefined,
     },

@@ -334,7 +334,9 @@ function writerParts(
     isClosed: () => handOver.isClosed,
     continues() {
       const restore = suspension.restore?.value;
-      return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
+      return (
+        ((restore?.promoted === 'up-to-date' || restore?.isContinued) && restore.newestPoint) || undefined
+      );
     },
     behind(error) {
       standing.refusal = error;

@@ -39,7 +39,11 @@ const noSettings = {
 };
 
 export const recover = (data: string, ...flags: readonly string[]) =>
-  inThisProcess((program) => registerRecover(program, noSettings), ['recover', '--data', data, ...flags], {});
+  inThisProcess(
+    (program) => registerRecover(program, noSettings, () => assert.fail('no drill is due')),
+    ['recover', '--data', data, ...flags],
+    {},
+  );
 
 /** Runs the command that `lockholm recover` prints for refused and damaged rows. */
 export async function followRecover(data: string): Promise<void> {

@@ -96,4 +96,4 @@ test('a seal with eight slots takes a replacement, but no ninth', async () => {
 });
 
 test('a restored copy does not change its seal', () =>
-  assert.rejects(effectsOf('RotateSeal', {}, { isCopy: true }), /backup promote first/));
+  assert.rejects(effectsOf('RotateSeal', {}, { isCopy: true }), /lockholm recover first/));

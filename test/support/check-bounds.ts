@@ -20,6 +20,7 @@ import { CallerPermissions, compileStored, type Permissions } from '../../src/pl
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import { principalArnOf } from '../../src/platform/auth/principal-of.ts';
 import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
+import './skip-quiet-period.ts';
 
 /** Returns the nodes of the custody graph that stand for a caller. */
 function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSet; own?: Permissions }[] {

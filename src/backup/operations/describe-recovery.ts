@@ -1,33 +1,85 @@
-import { flag, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { count, flag, isoTime, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { ServiceError } from '@lockholm/base/errors';
+import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
 import { RowError } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { restoredStateOf } from '../restore/restored-time.ts';
+import { examineSuccession } from '../restore/succession.ts';
 import type { BackupParts } from '../status.ts';
 
-/**
- * Describes the restore that `lockholm recover` has made after a rollback, if the server is still waiting to
- * be promoted to production, or to have its accounts resumed.
- */
-export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>) =>
+type Parts = Pick<BackupParts, 'suspension' | 'continuous'>;
+
+const restoreShape = structure(
+  {
+    RestoredTo: text,
+    MayBeOlder: flag,
+    /** The time of the first start after the restore. */
+    Started: text,
+    /** Whether the original server is known or likely to have had a later state. */
+    IsRollback: flag,
+    /** Whether `lockholm recover` has made the restore, to end recovery mode. */
+    IsRecovery: flag,
+    /** Whether the server was promoted as up to date, or the restore is known to have lost nothing. */
+    UpToDate: flag,
+    MayLackFacts: flag,
+  },
+  ['MayBeOlder'],
+);
+
+const promotionShape = structure(
+  {
+    /** Whether the server would continue the old server's repository. */
+    IsContinued: flag,
+    /** How much longer that repository must stay unchanged. */
+    WaitSeconds: count,
+    /** Why the promotion would be refused. */
+    Obstacle: text,
+  },
+  ['Obstacle'],
+);
+
+/** Describes the last restore, and its promotion unless that is complete. */
+export const describeRecovery = (parts: Parts) =>
   operatorOperation({
     name: 'DescribeRecovery',
     input: structure({}),
-    output: structure(
-      { Pending: structure({ RestoredTo: text, MayBeOlder: flag, UpToDate: flag }, ['MayBeOlder']) },
-      ['Pending'],
-    ),
+    output: structure({ Restore: restoreShape, Promotion: promotionShape }, ['Restore', 'Promotion']),
     readOnly: true,
     audit: [],
     async run() {
+      const { suspension } = parts;
+      // The cached record can lack a confirmation of the facts. A damaged row must not make the call fail.
+      await suspension.load().catch((error: unknown) => error instanceof RowError || Promise.reject(error));
       const restore = suspension.restore?.value;
-      if (!restore?.isRecovery) return {};
-      const UpToDate = restore.newestPoint !== null;
-      return !suspension.serverAllows('production') ||
-        (UpToDate && (await hasAccountsToResume(suspension, restore.id)))
-        ? { Pending: { ...restoredStateOf(restore), UpToDate } }
-        : {};
+      if (restore === undefined) return {};
+      const Restore = {
+        ...restoredStateOf(restore),
+        Started: isoTime(restore.started),
+        IsRollback: restore.newestPoint === null,
+        IsRecovery: restore.isRecovery === true,
+        UpToDate: restore.promoted === 'up-to-date',
+        MayLackFacts: restore.mayLackFacts === true,
+      };
+      if (restore.promoted === 'no') {
+        const { isHandedOver, ...Promotion } = await describePromotion(restore, parts);
+        const UpToDate = isHandedOver || (Restore.IsRecovery && !Restore.IsRollback);
+        return { Restore: { ...Restore, UpToDate }, Promotion };
+      }
+      const isInterrupted = Restore.UpToDate && (await hasAccountsToResume(suspension, restore.id));
+      return { Restore, ...(isInterrupted && { Promotion: { IsContinued: true, WaitSeconds: 0 } }) };
     },
   });
+
+/** `lockholm recover` may have to repair rows first, so an obstacle must not make the call fail. */
+async function describePromotion(restore: RestoreRecord, { continuous }: Parts) {
+  try {
+    const { isContinued, isHandedOver, waitSeconds } = await examineSuccession(restore, continuous);
+    return { isHandedOver, IsContinued: isContinued, WaitSeconds: waitSeconds };
+  } catch (error) {
+    if (!(error instanceof ServiceError)) throw error;
+    return { isHandedOver: false, IsContinued: false, WaitSeconds: 0, Obstacle: error.message };
+  }
+}
 
 /**
  * Whether the restore has left suspended accounts that a promotion would resume, as after an interrupted

@@ -1,15 +1,15 @@
 /**
- * The operator operation behind `lockholm backup promote`.
+ * The operator operation with which `lockholm recover` and `lockholm backup promote` promote a server.
  *
  * A restored server starts as a restore drill: its accounts are suspended, and it writes no backups.
- * Promotion makes it the production server. With `UpToDate`, it continues the old server's repository, and
- * resumes the accounts. Otherwise the restore was a rollback: the server needs a new repository, and each
- * account stays suspended until the operator resumes it.
+ * Promotion makes it the production server, which writes to its configured repository
+ * (../restore/succession.ts). With `UpToDate`, it also resumes the accounts. Otherwise each account stays
+ * suspended until the operator resumes it.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
-import { messageOf, ServiceError, validationError } from '@lockholm/base/errors';
+import { validationError } from '@lockholm/base/errors';
 import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
 import { planResumption, restoreTable } from '@lockholm/platform/auth/suspension/restore-record';
 import { getTheft, reportTheft } from '@lockholm/platform/auth/theft';
@@ -22,6 +22,7 @@ import { findLongerPeriods, formatAssignments } from '@lockholm/settings/saved';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
 import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
+import { examineSuccession } from '../restore/succession.ts';
 import type { BackupParts } from '../status.ts';
 import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 
@@ -85,9 +86,9 @@ export const promoteServer = (parts: BackupParts) =>
       if (restore === undefined) throw notRestored();
       const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
       if (restore.value.promoted === 'no') {
-        await checkRepository(restore.value, UpToDate, parts);
+        const isContinued = await checkRepository(restore.value, UpToDate, parts);
         checkRetention(restore.value, parts);
-        await call.commit(await planPromotion(rows, restore, promoted, call.time));
+        await call.commit(await planPromotion(rows, restore, promoted, isContinued, call.time));
         await suspension.load();
       } else if (restore.value.promoted !== promoted)
         throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
@@ -114,13 +115,14 @@ async function planPromotion(
   rows: Rows,
   restore: Stored<RestoreRecord>,
   promoted: Exclude<RestoreRecord['promoted'], 'no'>,
+  isContinued: boolean,
   now: number,
 ): Promise<RowsChange> {
   const { id, predatesTheft } = restore.value;
   // If the old server stopped at the restored time, it cannot have made later backups.
   const unknownBackups = promoted === 'up-to-date' ? await getBackup(rows, unknownBackupsId(id)) : undefined;
   return joinChanges(
-    restoreTable.update(restore, { ...restore.value, promoted }),
+    restoreTable.update(restore, { ...restore.value, promoted, ...(isContinued && { isContinued }) }),
     unknownBackups ? backupTable.delete(unknownBackups) : {},
     predatesTheft ? [await reportTheft(rows, now), await markStolen(rows)] : [],
   );
@@ -177,34 +179,23 @@ function checkRetention({ retention, isRetentionUnknown }: RestoreRecord, { live
   );
 }
 
-/**
- * Rejects unless the configured repository suits the promotion: the old repository for an up-to-date server,
- * and otherwise an empty repository or none.
- */
+/** Rejects unless the configured repository suits the promotion. Returns whether the server continues it. */
 async function checkRepository(
-  { newestPoint }: RestoreRecord,
+  restore: RestoreRecord,
   isUpToDate: boolean,
   { continuous }: BackupParts,
-): Promise<void> {
-  if (isUpToDate && newestPoint === null)
+): Promise<boolean> {
+  if (isUpToDate && restore.newestPoint === null)
     throw validationError(
-      'This server was restored to an earlier recovery point, so it is not up to date: revoked access and destroyed keys may be back. ' +
-        'Promote it without --up-to-date and with a new repository, then resume each account.',
+      'This server was restored to an earlier recovery point, so it is not up to date: revoked access and destroyed keys may be back. Run lockholm recover instead.',
     );
-  if (isUpToDate && continuous === undefined)
+  const { isContinued, waitSeconds } = await examineSuccession(restore, continuous);
+  if (isUpToDate && !isContinued)
     throw validationError('Start this server with --backup set to the repository that it was restored from.');
-  const head = await continuous?.peek().catch((error: unknown) => {
-    throw validationError(`The repository cannot be read: ${messageOf(error)}`);
-  });
-  if (isUpToDate && head?.hash !== newestPoint)
+  // With `UpToDate`, the operator has declared that the old server has stopped.
+  if (!isUpToDate && waitSeconds > 0)
     throw validationError(
-      'The restored recovery point is not the newest of the repository. If the old server still runs, stop it and restore again.',
+      `The old server may still be running. If its repository is still unchanged in ${waitSeconds} seconds, this server can be promoted.`,
     );
-  if (isUpToDate || head === undefined) return;
-  const message =
-    'Without --up-to-date the server needs a new repository: create one with lockholm backup init, and restart with the setting backup changed to it. Also update any recovery folder.';
-  // This code tells the command that restoring the repository again would give the same state.
-  throw head.hash === newestPoint
-    ? new ServiceError('RestoredRepositoryException', message)
-    : validationError(message);
+  return isContinued;
 }

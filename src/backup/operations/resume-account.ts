@@ -104,7 +104,7 @@ async function planResume({ rows, suspension, clock }: ResumeParts, id: string):
   await suspension.load();
   const stored = await rows.get(accountTable, id);
   if (stored !== undefined && !suspension.allows(id, 'jobs') && !suspension.serverAllows('production'))
-    throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+    throw validationError('Promote this server first: run lockholm recover with the same --data.');
   const restored = suspension.restoredAccounts.find((account) => account.id === id);
   const deletionsHeldUntil = clock.now() + GRACE_DAYS * DAY_MS;
   if (stored?.value.suspendedSince === undefined) {

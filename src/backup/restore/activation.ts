@@ -84,7 +84,7 @@ export class Activation {
     if (othersMayPromote) await suspension.load();
     if (!suspension.serverAllows('production'))
       log.warn(
-        `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
+        'this server was restored from a backup: all accounts are suspended until lockholm recover has finished',
       );
     else await this.activate(external);
     if (freshRows.mode !== 'recovery') this.#backup.resolve(external.backup);

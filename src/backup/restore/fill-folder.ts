@@ -17,7 +17,6 @@ import { openDiskMap, openStoreLoader, type StoreLoader } from '@lockholm/platfo
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { OLDEST_SCHEMA } from '@lockholm/platform/database/schema-version';
 import { openUnverifiedRows, readUnverifiedRow } from '@lockholm/platform/database/sqlite/inspect';
-import { RULES_ROW, rulesTable } from '@lockholm/platform/service/custodians/rules';
 import { generationOf } from '@lockholm/s3';
 import { decodeState, domainRow } from '@lockholm/seal-rotation/domain-keys/state-row';
 import { BackupError } from '../errors.ts';
@@ -326,7 +325,6 @@ async function describePendingRestore(
     path: options.backup,
     time: point.time,
     newestPoint: history.isNewest ? plan.target.hash : null,
-    ...(await findCustodians(files.folder)),
     ...(options.selection ? {} : await findHostedCaptures(files.folder)),
     clusters: hsms.clusters,
     proofs: usedArchives.map((archive) => restoreProof(proofRow(archive))),
@@ -381,12 +379,6 @@ const nameRows = (rows: readonly Row[]): readonly string[] => [
     ? [`${rows.length - MAX_NAMED} more rows are damaged: lockholm admin scrub names them`]
     : []),
 ];
-
-async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'custodians'>> {
-  using rows = openUnverifiedRows(databasePath(folder));
-  const people = (await rows.get(rulesTable, RULES_ROW))?.value.rules.people;
-  return people ? { custodians: people.map(({ name }) => name) } : {};
-}
 
 async function findHostedCaptures(folder: string): Promise<Pick<PendingRestore, 'captures'>> {
   using rows = openUnverifiedRows(databasePath(folder));

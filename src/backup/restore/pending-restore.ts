@@ -47,11 +47,6 @@ export interface PendingRestore extends RestoreOrigin {
    * snapshots on it.
    */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
-  /**
-   * The people who may request the promotion to production, if the server requires multi-party approval. They
-   * are used only in messages.
-   */
-  readonly custodians?: readonly string[];
   /** The backups of the HSM clusters, from which the first start recreates the HSMs. */
   readonly clusters: readonly ClusterImage[];
   /** All images of the restored recovery point, with those of other machines, which stay in the backup. */

@@ -148,7 +148,7 @@ export class CommitTracker {
 
   /**
    * Logs that a change was acknowledged without a backup. After a disaster, the operator relies on the
-   * absence of these lines to decide that `--up-to-date` is safe. So no log level may hide them, and a call
+   * absence of these lines to decide that nothing was revoked. So no log level may hide them, and a call
    * that only confirms an earlier change is logged too.
    */
   #logUnsaved({ state, hasLateChanges }: Backup, call: PipelineCall): void {

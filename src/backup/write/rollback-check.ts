@@ -46,8 +46,8 @@ export interface SessionParts extends RepositoryPlace {
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   /**
-   * Returns the hash of the recovery point that this server was restored from, if the operator has declared
-   * that the old server stopped there.
+   * Returns the hash of the recovery point that this server was restored from, if the operator has promoted
+   * it to continue from there.
    */
   readonly continues: () => string | undefined;
 }

@@ -54,6 +54,7 @@ import { announceOutage } from '../terminal/outage.ts';
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../terminal/progress.ts';
+import { askYesOrNo, terminal } from '../terminal/prompt.ts';
 import { connectToRestore, showUnlistedHosts } from './data-folder.ts';
 import {
   carryLastCopies,
@@ -64,7 +65,7 @@ import {
   openRepository,
   updateRecoveryFolder,
 } from './new-repository.ts';
-import { showNextSteps } from './next-steps.ts';
+import { repeatRestoreCommand, showNextSteps } from './next-steps.ts';
 import {
   draftRestore,
   hasDataRefusal,
@@ -139,6 +140,7 @@ export async function restoreServer(
     throw hasDataRefusal(settings, '--from');
   if (source === 'backup' && draft.copy === undefined)
     await checkCurrentRepository(configured, given.backup !== undefined);
+  if (source === 'backup' && !options.isDryRun) await ruleOutAttacker(configured, options);
   const change = await chooseNewRepository(configured, options, earlier);
   const plan = change
     ? await planRestore({
@@ -172,6 +174,26 @@ export async function restoreServer(
     showSharedDisks(plan);
   }
   reportUnusableCertificates(plan);
+}
+
+/** Asks on a terminal, and rejects with the command for a compromised server if there was an attacker. */
+async function ruleOutAttacker(plan: RestorePlan, { copy, at, shareFiles }: RestoreOptions): Promise<void> {
+  if (terminal.input.isTTY !== true) return;
+  printNotice(
+    'This restore keeps the old server’s seal and access keys. If they were stolen, they must be replaced.',
+  );
+  if (!(await askYesOrNo('Did an attacker have access to the old server or its disks? Type no or yes: ', '')))
+    return;
+  const flags = [
+    ...['--from', copy ?? 'TRUSTED-BACKUP', '--backup', copy === undefined ? 'NEW-REPOSITORY' : plan.backup],
+    ...(at === undefined ? [] : ['--at', isoTime(at)]),
+    '--stolen',
+  ];
+  throw new Failure(
+    'Nothing was changed. Choose a backup from before the attack, such as a run of the off-site backup: docs/operations/incident-response.md\n' +
+      `Then run this, with any other settings that you have just given:\n  ${repeatRestoreCommand(plan, shareFiles, ...flags)}`,
+    EXIT_USAGE,
+  );
 }
 
 const howToReplaceData = ({ settings, layout }: RestorePlan): string =>

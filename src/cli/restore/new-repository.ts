@@ -1,9 +1,9 @@
 /**
  * Gives a restored server a new backup repository.
  *
- * A server may continue its old repository only if the operator knows that nothing was revoked after the
- * restored time. Otherwise the restore is a rollback, and needs an empty repository. The setting `backup`
- * does not reload, so the choice is made before the first start. The old repository is only read.
+ * A server that is restored to the newest recovery point continues its repository. Any other restore needs an
+ * empty one. The setting `backup` does not reload, so the choice is made before the first start. The old
+ * repository is only read.
  */
 
 import { existsSync } from 'node:fs';
@@ -31,12 +31,9 @@ import { giveToService, namesIn } from '../setup/service.ts';
 import { PRIVATE } from '../setup/steps.ts';
 import { announceOutage } from '../terminal/outage.ts';
 import { printNotice, quoteForShell } from '../terminal/output.ts';
-import { parsePath } from '../terminal/path-argument.ts';
-import { ask, askYesOrNo, terminal } from '../terminal/prompt.ts';
 import { refusal } from '../terminal/refusal.ts';
 import { textForRecoveryFolder } from './folder-settings.ts';
 import { hasDataRefusal, type RestorePlan } from './plan.ts';
-import { UNSAVED_CHANGE } from './promotion.ts';
 
 /**
  * The file in the recovery folder that describes the repository that the last restore has left. Its two lines
@@ -52,8 +49,7 @@ export type NewBackup = string | true | undefined;
 
 /**
  * Returns the place of the new repository and that of the former one, or undefined if the server continues
- * its repository. Without `--new-backup`, it asks on a terminal. `earlier` is the restore of an earlier run.
- * Rejects with Failure.
+ * its repository. `earlier` is the restore of an earlier run. Rejects with Failure.
  */
 export async function chooseNewRepository(
   { backup, copy, source, settings, readable }: RestorePlan,
@@ -69,26 +65,13 @@ export async function chooseNewRepository(
   if (typeof newBackup === 'string') return { place: checkPlace(newBackup, former), former };
   if (isChosen) return { place: backup, former };
 
-  const canAsk = terminal.input.isTTY === true && newBackup === undefined;
-  const isRequired = newBackup === true || at !== undefined || earlier?.newestPoint === null;
-  if (!isRequired && (!canAsk || (await confirmLog()))) return undefined;
-  const fallback = (await findSuccessors(readable, backup)).unused;
-  if (fallback !== undefined && !canAsk) return { place: fallback, former };
-  const place = await ask(
-    `Folder or s3://BUCKET/PREFIX for the new repository, with space for a full backup${fallback ? ` [${fallback}]` : ''}: `,
-    'The server needs a new repository: name a folder or s3://BUCKET/PREFIX with --new-backup. Nothing was changed.',
-    (answer) => checkPlace(parsePath(answer || (fallback ?? '')), former),
-  );
-  return { place, former };
-}
-
-function confirmLog(): Promise<boolean> {
-  printNotice(
-    'The server can continue its backup repository only if no key or right was revoked after the last recovery point.\n' +
-      `The old server’s log shows that: it must be complete, and must not contain "${UNSAVED_CHANGE}" after that point.\n` +
-      'If the log is lost, or you are not sure, press Enter. The server then gets a new repository.',
-  );
-  return askYesOrNo('Have you checked the log? Type yes: ', '');
+  if (newBackup === undefined && at === undefined && earlier?.newestPoint !== null) return undefined;
+  const { unused } = await findSuccessors(readable, backup);
+  if (unused === undefined)
+    throw refusal(
+      'The server needs a new repository: name a folder or s3://BUCKET/PREFIX with --new-backup.',
+    );
+  return { place: unused, former };
 }
 
 /** Returns the absolute form of a new repository's place. Throws Failure if it is in the former one. */

@@ -253,7 +253,9 @@ async function requireBackup({ backup, data }: Settings, isNew: boolean): Promis
   // An earlier run may have named a new repository in the configuration file, and then been interrupted.
   const restoredFrom = (await readEarlierRestore(data))?.path ?? backup;
   if (!isNew && restoredFrom === backup && namesIn(backup).length === 0)
-    throw refusal(`${backup} has no backup: mount its disk, or name its place with --backup.`);
+    throw refusal(
+      `${backup} has no backup: mount its disk, or name its place with --backup. If that disk is lost too, copy the newest run of the off-site backup to this machine, and name it with --from.`,
+    );
   return backup;
 }
 

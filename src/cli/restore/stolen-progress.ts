@@ -47,6 +47,10 @@ export async function readProgress({ stolenRestore }: Layout): Promise<Progress 
   return text === undefined ? undefined : JSON.parse(text);
 }
 
+/** Like `readProgress`, for the server with this configuration file. A staff member may have no access. */
+export const findProgress = async (settingsFile: string | undefined): Promise<Progress | undefined> =>
+  settingsFile ? readProgress(filesBeside(settingsFile)).catch(() => undefined) : undefined;
+
 /**
  * Returns the lines that lead back to the unfinished restore of the server with this configuration file, or
  * undefined if there is none. They replace a command's usual next steps, which would skip the review of the
@@ -55,8 +59,6 @@ export async function readProgress({ stolenRestore }: Layout): Promise<Progress 
 export async function describeUnfinishedRestore(
   settingsFile: string | undefined,
 ): Promise<readonly string[] | undefined> {
-  if (settingsFile === undefined) return undefined;
-  // A staff member may not have access to that folder.
-  const progress = await readProgress(filesBeside(settingsFile)).catch(() => undefined);
+  const progress = await findProgress(settingsFile);
   return progress && ['The restore with --stolen is not finished. Continue it:', `  ${progress.command}`];
 }

@@ -87,7 +87,7 @@ async function checkSuspension(rows: Rows, account: Account): Promise<readonly s
   // Require the promotion, because one operator can restore a copy to a time at which the account was not yet
   // secured.
   if (restore?.promoted === 'no')
-    throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+    throw validationError('Promote this server first: run lockholm recover with the same --data.');
   return [
     'The account is suspended after a compromise, so it cannot object. Confirm the recipient with its owner.',
   ];

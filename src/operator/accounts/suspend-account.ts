@@ -32,7 +32,7 @@ export function suspendAccount(parts: OperatorParts, { suspension, host }: Suspe
     const stored = await parts.rows.get(accountTable, id);
     if (stored === undefined) throw noSuchAccount(id);
     if (!suspension.serverAllows('production'))
-      throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+      throw validationError('Promote this server first: run lockholm recover with the same --data.');
     return stored;
   }
 

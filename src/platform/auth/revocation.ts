@@ -74,7 +74,7 @@ async function checkSession(
   { rows, sessionKeys }: RevocationParts,
   claims: SessionClaims,
 ): Promise<RowsChange> {
-  if (!sessionKeys().some(({ id }) => id === claims.key)) throw expired();
+  if (!sessionKeys().some(({ id }) => id === claims.key)) throw expired(true);
   const account = await rows.get(accountTable, claims.account);
   if (hasSessionEnded(claims, account?.value)) throw unrecognized();
   const person = await findPersonRow(rows, claims);

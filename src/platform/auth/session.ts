@@ -12,6 +12,7 @@ import type { Engine } from '@lockholm/keys/engine/protocol/messages';
 import { newAccessKeyId, SESSION_ID_PREFIX } from './access-keys.ts';
 import { entityArn, type Role, type User } from './directory/entity.ts';
 import { credentialOriginOf } from './people.ts';
+import { expired } from './signature-errors.ts';
 import { SKEW_MS } from './sigv4/time.ts';
 
 /** Identifies the version of the token format. */
@@ -152,4 +153,10 @@ export function sessionCaller(claims: SessionClaims, source: Role | User | undef
   if (type === 'FederatedUser')
     return { ...common, arn: sts(`federated-user/${name}`), principalId: `${account}:${name}` };
   return { ...common, arn: source ? entityArn('user', source) : rootArn(account), principalId: id };
+}
+
+/** Throws ExpiredTokenException unless the session is live. */
+export function requireLiveSession(claims: SessionClaims, keys: SessionKeys, now: number): void {
+  if (isSessionLive(claims, keys, now)) return;
+  throw expired(now < claims.expires * 1000 && !keys.some(({ id }) => id === claims.key));
 }

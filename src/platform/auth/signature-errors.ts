@@ -1,9 +1,17 @@
 /** The authentication errors that all signature versions share. */
 import { ServiceError } from '@lockholm/base/errors';
 
-/** Returns the error for expired temporary credentials. */
-export const expired = (): ServiceError =>
-  new ServiceError('ExpiredTokenException', 'The security token included in the request is expired');
+const EXPIRED = 'The security token included in the request is expired';
+const ENDED =
+  'The server has ended all sessions, because it was restored from a backup, or because its operator revoked them. ' +
+  'Get new credentials. With single sign-on, run: lockholm login';
+
+/**
+ * Returns the error for temporary credentials that are no longer valid. If the server has ended them early
+ * (`isEarly`), it adds advice to AWS's message, because clients do not renew credentials before they expire.
+ */
+export const expired = (isEarly: boolean): ServiceError =>
+  new ServiceError('ExpiredTokenException', isEarly ? `${EXPIRED}. ${ENDED}` : EXPIRED);
 
 const INVALID_TOKEN = 'The security token included in the request is invalid.';
 

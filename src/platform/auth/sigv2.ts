@@ -7,8 +7,8 @@ import type { Caller } from '@lockholm/base/aws/call';
 import { encodeBinding } from '@lockholm/keys/engine/protocol/binding';
 import { accessKeyBinding, accessKeyTable } from './access-keys.ts';
 import type { SignedV2 } from './authenticator.ts';
-import { claimsBytes, decodeSession, isSessionLive } from './session.ts';
-import { expired, MalformedSessionToken, SignatureMismatch, unrecognized } from './signature-errors.ts';
+import { claimsBytes, decodeSession, requireLiveSession } from './session.ts';
+import { MalformedSessionToken, SignatureMismatch, unrecognized } from './signature-errors.ts';
 import { findKeySigner, findSessionSigner, type SignatureParts } from './signer.ts';
 
 /** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
@@ -38,7 +38,7 @@ async function verifySession(
 ): Promise<Caller> {
   const claims = decodeSession(token);
   if (claims === undefined) throw new MalformedSessionToken();
-  if (!isSessionLive(claims, sessionKeys(), clock.now())) throw expired();
+  requireLiveSession(claims, sessionKeys(), clock.now());
   const signer = await findSessionSigner(accessKeyId, claims, rows);
   if (signer === undefined) throw unrecognized();
   const request = { keyId: claims.key, claims: claimsBytes(token), message, signature };

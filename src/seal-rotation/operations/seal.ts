@@ -60,7 +60,9 @@ export function sealOperations(parts: SealParts) {
     // Refuse the change on a restored server that is not promoted. It may share its seal with the real
     // server, and may have older rules for multi-party approval.
     if (await isRestoredCopy())
-      throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
+      throw validationError(
+        'A restored copy does not change its seal. To promote it, run lockholm recover first.',
+      );
     const state = await seal({ call: 'describe' });
     const effects = await effectsOf(change, state);
     const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;

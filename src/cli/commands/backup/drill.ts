@@ -10,7 +10,7 @@ import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { parseIsoDate } from '@lockholm/base/clock';
 import type { AwaitedPoint, DrillOptions, DrillResult } from '@lockholm/server/drill/contract';
 import { type DrillCounts, HSM_CLUSTERS } from '@lockholm/server/drill-record';
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, type CommandUnknownOpts, InvalidArgumentError } from 'commander';
 import { callOperator, ServerNotRunning } from '../../client/operator-client.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -53,24 +53,40 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
       '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
     )
     .action(async ({ scratch, json }) => {
-      const line = progressLine();
-      const stopping = new AbortController();
-      for (const signal of ['SIGINT', 'SIGTERM'])
-        process.once(signal, () =>
-          stopping.abort(new Failure('The drill was stopped, and its copy removed.')),
-        );
-      const result = await run(settingFlags(command), {
-        scratch,
-        findShares: givenShares(command),
-        signal: stopping.signal,
-        onOutage: announceOutage,
-        awaitPoint: (data) => awaitPoint(data, stopping.signal),
-        progress: (step, bytes) => line.show(`${readableSize(bytes)} ${step}`),
-      }).finally(() => line.end());
+      const result = await runWithProgress(run, settingFlags(command), command, scratch);
       (json ? showJson : showText)(result);
-      if (!result.passed) throw new Failure(`The drill failed. ${adviceFor(result)}`);
+      if (!result.passed) throw drillFailure(result);
     });
 }
+
+/** Runs a drill with the shares that `command` was given. A signal stops it, and removes its copy. */
+export async function runWithProgress(
+  run: RunDrill,
+  flags: Flags,
+  command: CommandUnknownOpts,
+  scratch?: string,
+): Promise<DrillResult> {
+  const line = progressLine();
+  const stopping = new AbortController();
+  const stop = () => stopping.abort(new Failure('The drill was stopped, and its copy removed.'));
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, stop);
+  try {
+    return await run(flags, {
+      scratch,
+      findShares: givenShares(command),
+      signal: stopping.signal,
+      onOutage: announceOutage,
+      awaitPoint: (data) => awaitPoint(data, stopping.signal),
+      progress: (step, bytes) => line.show(`${readableSize(bytes)} ${step}`),
+    });
+  } finally {
+    line.end();
+    for (const signal of ['SIGINT', 'SIGTERM']) process.off(signal, stop);
+  }
+}
+
+export const drillFailure = (result: DrillResult): Failure =>
+  new Failure(`The drill failed. ${adviceFor(result)}`);
 
 /** A drill also works without a server, so a failed call becomes the reason why there is no new point. */
 async function awaitPoint(data: string, signal: AbortSignal): Promise<AwaitedPoint> {

@@ -22,7 +22,7 @@ import {
   restoreDataFolder,
   showUnlistedHosts,
 } from '../../restore/data-folder.ts';
-import { PREDATES_THEFT, promotionCommands, upToDateAdvice } from '../../restore/promotion.ts';
+import { PREDATES_THEFT } from '../../restore/promotion.ts';
 import { installSealCommand } from '../../restore/seal-advice.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -256,7 +256,7 @@ function nextSteps(
 ): readonly string[] {
   // `generation` is the version of the seal that the backup needs. `isFinal` is true after `backup
   // hand-over`.
-  const { newestPoint, path, time, seal: generation, store, isFinal } = restore;
+  const { newestPoint, path, seal: generation, store, isFinal } = restore;
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
@@ -270,13 +270,11 @@ function nextSteps(
         '  systemctl restart lockholm  # first put any new database or prefix in its settings',
       ]
     : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
-  const promote = promotionCommands(restore, newestPoint !== null, ` ${where}`, 'promote.json').map(
-    (line) => `  ${line}`,
-  );
+  const recover = `  lockholm recover ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}`;
   const folderSwitch = findFolderSwitch(options);
   const switchFolder = folderSwitch ? [switchCommand(folderSwitch)] : [];
   const prepare = [...switchFolder, ...commands, ...installSealSteps(options)];
-  const replace = [...prepare, ...start, ...promote];
+  const replace = [...prepare, ...start, recover];
   const restored = [
     store === undefined
       ? `Restored into ${data}.`
@@ -309,13 +307,11 @@ function nextSteps(
           'This is a point-in-time restore: revoked access and destroyed keys are back, and later keys and locks are gone.',
           'To keep it, stop the old server, start this one with a new repository (docs/operations/recovery.md#go-back-to-an-earlier-time), and run:',
           ...prepare,
-          ...promote,
+          recover,
         ]
       : [
-          `To replace the old server, if no key or right was revoked on it after ${isoTime(time)}:`,
+          'To replace the old server, stop it, and run:',
           ...replace,
-          ...upToDateAdvice(time),
-          'If the log rules out --up-to-date, skip those steps, because the server needs a new repository: docs/operations/recovery.md#go-back-to-an-earlier-time',
           ...(folderSwitch ? oldFolderAdvice(folderSwitch.file, folderSwitch.folder) : []),
         ]),
   ];

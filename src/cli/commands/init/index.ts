@@ -64,7 +64,7 @@ function defineCommand(program: Command) {
     .option('--at <time>', 'with --restore: use the last recovery point at or before this time', parseInstant)
     .option(
       '--new-backup [repository]',
-      'with --restore: leave the old repository unchanged, and create a new one (default: beside the old one); use it if the old server’s log is lost',
+      'with --restore: leave the old repository unchanged, and create a new one (default: beside the old one)',
       parsePath,
     )
     .option(

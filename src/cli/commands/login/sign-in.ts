@@ -114,13 +114,16 @@ async function confirmProvider(found: Discovered, earlier: Login | undefined, ye
     (each) => each.server.origin !== found.server.origin && hasSameClient(found, each),
   );
   const doubts = [
-    ...(earlier ? ['This has changed since your last login, when it was:', ...describe(earlier)] : []),
+    ...(earlier ? describeChange(found, earlier) : []),
     ...others.map(
       ({ server }) => `You use this client for ${server.origin}. This server could act there as you.`,
     ),
   ];
   const warning = 'Continue only if this client was made for this server, which gets a token that names you.';
-  const lines = [...describe(found), ...doubts, warning];
+  const lines =
+    earlier && isSameButForLog(found, earlier) && others.length === 0
+      ? doubts
+      : [...describe(found), ...doubts, warning];
   if (doubts.length === 0) return confirm(lines, 'Sign in?', yes);
   const instead = 'Nothing was changed. Ask the operator, and then confirm this in a terminal.';
   return confirm(lines, 'Sign in?', false, instead);
@@ -137,9 +140,28 @@ const hasSameClient = ({ provider: a }: Parties, { provider: b }: Parties): bool
  */
 const isSame = (now: Parties, earlier: Parties): boolean =>
   (earlier.server.logKey === undefined || now.server.logKey === earlier.server.logKey) &&
+  isSameButForLog(now, earlier);
+
+const isSameButForLog = (now: Parties, earlier: Parties): boolean =>
   hasSameClient(now, earlier) &&
   hasSameKeys(now.provider.ca, earlier.provider.ca) &&
   hasSameKeys(now.server.ca, earlier.server.ca);
+
+function describeChange(now: Parties, earlier: Parties): readonly string[] {
+  if (isSameButForLog(now, earlier))
+    return [
+      `The key of the audit log of ${now.server.origin} has changed since your last login. Nothing else has.`,
+      `  Before  ${earlier.server.logKey}`,
+      `  Now     ${now.server.logKey ?? 'none'}`,
+      'A server gets a new key when it is restored from a backup. Continue if its operator has announced that.',
+    ];
+  const present = describe(now);
+  const gone = describe(earlier).filter((line) => !present.includes(line));
+  return [
+    'This has changed since your last login, when it was:',
+    ...(gone.length > 0 ? gone : describe(earlier)),
+  ];
+}
 
 function describe({ server, provider }: Parties): readonly string[] {
   const trust = (ca = '') =>

@@ -1,29 +1,39 @@
 /**
- * `lockholm recover`: brings a server back into service after its data was rolled back, or when its database
- * contradicts its audit log. The command shows each finding with a proposed step, and applies the steps with
- * `--yes`. See docs/operations/recovery.md.
+ * `lockholm recover`: brings a server back into service after a restore, after its data was rolled back, or
+ * when its database contradicts its audit log. The command observes the server, shows each finding with a
+ * proposed step, and applies the steps that the operator confirms. It keeps no state, so it can be
+ * interrupted and repeated. See docs/operations/recovery.md.
  */
 
 import type { Command } from 'commander';
 import { withRequestOptions } from '../../client/approval-request.ts';
 import { configuredCommandLine } from '../../client/command-line.ts';
+import { callOperator } from '../../client/operator-client.ts';
 import { withDataFolder } from '../../program/program.ts';
-import { Failure } from '../../terminal/failure.ts';
+import type { ManualStep, Step } from '../../restore/step.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { addBucketOptions, addSealOptions, type BackupSettings } from '../backup/bucket.ts';
+import { terminal } from '../../terminal/prompt.ts';
+import { addBucketOptions, addSealOptions, type BackupSettings, givenShares } from '../backup/bucket.ts';
+import type { RunDrill } from '../backup/drill.ts';
+import { findDrillStep } from './drill.ts';
 import { findRecoveryModeStep } from './recovery-mode.ts';
-import type { Step } from './step.ts';
+import { awaitAutomaticUnlock, findRemainingSteps, type RemainingStep } from './remaining.ts';
 import { addDecisionOptions, findSteps } from './steps.ts';
 
 function defineCommand(program: Command, settings: BackupSettings) {
   const command = program
     .command('recover')
     .description(
-      'Show what data a server has lost or refuses to use, and bring the server back into service. A server enters recovery mode if its data may have been rolled back. See docs/operations/recovery.md.',
+      'Bring a server back into service after a restore or a rollback, or if it refuses to use its data. The command takes or names each remaining step, and can be repeated. See docs/operations/recovery.md.',
     )
-    .option('--yes', 'apply the proposed step; without this option, the step is only shown');
+    .option(
+      '--yes',
+      'apply the proposed steps; without this option, they are only shown, or asked about on a terminal',
+    )
+    .addHelpText('after', '\nExit code 3: a step is left for you to take.');
   const withOwn = withRequestOptions(addDecisionOptions(command))
     .option('--data <folder>', 'the server’s data folder (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
@@ -32,41 +42,63 @@ function defineCommand(program: Command, settings: BackupSettings) {
 
 type Options = OptionsOf<typeof defineCommand>;
 
-export function registerRecover(program: Command, settings: BackupSettings): void {
+export function registerRecover(program: Command, settings: BackupSettings, runDrill: RunDrill): void {
   defineCommand(program, settings).action(async (options, self) => {
     const { data, keep = false } = options;
-    // The step that ends recovery mode, in which the server serves only the operator.
-    const recoveryMode = await findRecoveryModeStep(data, keep, self, settings);
-    if (recoveryMode !== undefined) {
-      showStep(recoveryMode, options);
-      if (!options.yes) throw notConfirmed();
-      if (!(await recoveryMode.run(options))) return;
+    const done: Step[] = [];
+    /** Shows and applies the steps. Returns false, and sets the exit code, if one needs the operator. */
+    async function apply(steps: readonly Step[], hasEndedRecoveryMode = false): Promise<boolean> {
+      for (const step of steps) showStep(step, options);
+      requireConfirmation(steps, hasEndedRecoveryMode, options);
+      for (const step of steps) {
+        if (!(await step.run(options))) {
+          process.exitCode = EXIT_INCOMPLETE;
+          return false;
+        }
+        recordChange(`Step ${done.push(step)} of those shown`, 'is done.');
+      }
+      return true;
     }
-    await runRemainingSteps(recoveryMode, options);
+
+    // The step that ends recovery mode, in which the server serves only the operator. It needs no approval.
+    const recoveryMode = await findRecoveryModeStep(data, keep, self, settings);
+    if (recoveryMode !== undefined && !options.yes) {
+      showStep(recoveryMode, options);
+      throw notConfirmed();
+    }
+    if (recoveryMode !== undefined && !(await apply([recoveryMode]))) return;
+    const steps = await findSteps(data, { ...options, findShares: givenShares(self) });
+    if (!(await apply(steps, recoveryMode !== undefined))) return;
+
+    const { Restore, Promotion } = await callOperator(data, 'DescribeRecovery', {});
+    if (Restore === undefined || Promotion !== undefined) return showResult(done, [], options);
+    const drill = await findDrillStep(data, Restore, self, runDrill);
+    // The drill can take hours, so first name what people can do meanwhile.
+    await awaitAutomaticUnlock(data);
+    const remaining = await findRemainingSteps(data);
+    for (const step of remaining) showStep(step, options);
+    if (drill !== undefined && options.request === undefined) await apply([drill]);
+    showResult(done, remaining, options);
   });
 }
 
-/**
- * Shows and applies the steps for a server that is not in recovery mode, and prints the result.
- *
- * @param recoveryMode The step with which this run has ended recovery mode, if any.
- */
-async function runRemainingSteps(recoveryMode: Step | undefined, options: Options): Promise<void> {
-  const steps = await findSteps(options.data, options);
-  for (const step of steps) showStep(step, options);
-  requireConfirmation(steps, recoveryMode !== undefined, options);
-  const shown = recoveryMode === undefined ? steps : [recoveryMode, ...steps];
-  // Stop at a step that has only written an approval request. Each request is approved and run separately.
-  for (const step of steps) {
-    if (!(await step.run(options))) return;
-    recordChange(`Step ${shown.indexOf(step) + 1} of those shown`, 'is done.');
-  }
-  if (options.json) printJson({ Recovered: shown.map(({ finding }) => finding) });
-  else if (shown.length === 0) print('There is nothing to recover.');
+function showResult(
+  done: readonly Step[],
+  remaining: readonly RemainingStep[],
+  { data, json }: Options,
+): void {
+  if (remaining.some(({ isNotice }) => !isNotice)) process.exitCode = EXIT_INCOMPLETE;
+  const findings = (steps: readonly ManualStep[]) => steps.map(({ finding }) => finding);
+  if (json) printJson({ Recovered: findings(done), Remaining: findings(remaining) });
+  else if (process.exitCode === EXIT_INCOMPLETE)
+    print(
+      `NOT FINISHED. See above for what is left or lost. Afterwards, run: ${configuredCommandLine(data, 'recover')}`,
+    );
+  else print(done.length === 0 ? 'There is nothing to recover.' : 'The recovery is complete.');
 }
 
-function showStep({ finding, remedy }: Step, { json, request }: Options): void {
-  (json || request ? printNotice : print)(`${finding}\n${remedy}\n`);
+function showStep({ finding, remedy }: ManualStep, { json, request }: Options): void {
+  (json || request ? printNotice : print)(`${finding}\n${remedy && `${remedy}\n`}`);
 }
 
 /**
@@ -79,7 +111,8 @@ function requireConfirmation(
   { data, yes, request }: Options,
 ): void {
   if (steps.length === 0 || request !== undefined) return;
-  if (!yes && !steps.every((step) => step.needsChoice)) throw notConfirmed();
+  const needsYes = (step: Step) => !step.needsChoice && !(step.isInteractive && terminal.input.isTTY);
+  if (!yes && steps.some(needsYes)) throw notConfirmed();
   if (hasEndedRecoveryMode && steps.some((step) => !step.isAnnounced))
     throw new Failure(
       `Recovery mode has ended, but another step needs your decision. To continue, run: ${configuredCommandLine(data, 'recover')}`,

@@ -40,12 +40,12 @@ import type { Command } from 'commander';
 import { configuredCommandLine } from '../../client/command-line.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { configFileOf } from '../../program/program.ts';
+import type { Step } from '../../restore/step.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
 import { firstRetained, readJournal } from '../audit/journal.ts';
 import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
-import type { Step } from './step.ts';
 
 const POLL_MS = 250;
 /**

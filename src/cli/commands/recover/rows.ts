@@ -8,9 +8,9 @@ import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { writeRequest } from '../../client/approval-request.ts';
 import { commandLine, configuredCommandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
-import { Failure } from '../../terminal/failure.ts';
+import type { Step } from '../../restore/step.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
-import type { Step } from './step.ts';
 
 type Found = OperatorOutput<'CheckRows'>;
 
@@ -77,7 +77,7 @@ const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, req
     const again = ` For the others, run: ${configuredCommandLine(data, 'recover')}`;
     const next = done.Count < Count ? again : RecoveryMode ? ` ${RESTART}` : '';
     printNotice(`Rows put back: ${done.Count}.${next}`);
-    return true;
+    return next === '';
   },
 });
 
@@ -107,6 +107,7 @@ const accept: RowStep = (data, found, requireInspected) => ({
       printNotice(
         `While it is stopped, replace the lost entries with placeholders: ${commandLine({ data }, 'audit', 'repair', '--yes')}`,
       );
+    process.exitCode = EXIT_INCOMPLETE;
     return true;
   },
 });

@@ -1,20 +1,22 @@
 /**
  * The steps of `lockholm recover` on a running server: accept database rows that contradict the audit log,
- * begin a new audit log, promote a restored server, and claim a storage bucket that another copy of the
- * server has used. If the server requires multi-party approval, each step needs it.
+ * begin a new audit log, promote a restored server, resume its accounts, and claim a storage bucket that
+ * another copy of the server has used. If the server requires multi-party approval, each step needs it.
  */
 
-import { type RestoredState, restoredTimeText } from '@lockholm/backup/inspect';
 import { writeRequest } from '../../client/approval-request.ts';
-import { commandLine } from '../../client/command-line.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
-import { findStepsTarget } from '../../client/recovery-steps.ts';
+import type { FindShares } from '../../client/seal-shares.ts';
+import { filesBeside } from '../../installation/layout.ts';
+import type { Step, StepOptions } from '../../restore/step.ts';
+import { findProgress, type Progress } from '../../restore/stolen-progress.ts';
+import { givenCodes } from '../../setup/enrollments.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
-import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
+import { terminal } from '../../terminal/prompt.ts';
+import { describeNewLog, findResumable, isResumedByYes, promotionStep, resumptionStep } from './promotion.ts';
 import { findRowStep, RESTART } from './rows.ts';
-import type { Step } from './step.ts';
 import { findVolumeStep } from './volumes.ts';
 
 /** The health problems that a new audit log resolves. */
@@ -26,6 +28,10 @@ export const addDecisionOptions = optionGroup((command) =>
     .option(
       '--rows <digest>',
       'restore or accept the refused and damaged rows that were listed with this digest',
+    )
+    .option(
+      '--resume',
+      'resume the accounts after a rollback or a restore from an off-site backup, although revoked access may work again',
     )
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
     .option(
@@ -39,7 +45,8 @@ export const addDecisionOptions = optionGroup((command) =>
     .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
 );
 
-export type Decisions = OptionsOf<typeof addDecisionOptions>;
+type Decisions = OptionsOf<typeof addDecisionOptions> &
+  StepOptions & { readonly share?: readonly string[] | undefined; readonly findShares: FindShares };
 
 /** Returns the steps that are due, in order. Rejects with a Failure if only a restart is due. */
 export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {
@@ -56,13 +63,12 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
     .concat(all.some(({ Kind }) => Kind === 'DataDamaged') ? await findLostTiles(data) : []);
   const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
   const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
-  const { Pending } = await callOperator(data, 'DescribeRecovery', {});
   // Normally begin the new log first, because accepting rows may need the cosignatures of the log's
   // witnesses. The exception is a refused row of the table `setting`, which stores the log's ID.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
   const steps = [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
-    ...(Pending ? [promote(data, Pending)] : []),
+    ...(await findRestoreStep(data, decided)),
     ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
     ...(all.some(({ Kind }) => Kind === 'VolumeDataLost' || (Kind === 'DataDamaged' && !rows.RecoveryMode))
       ? await findVolumeStep(data, decided.acceptVolume)
@@ -115,30 +121,48 @@ const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
   },
 });
 
-const promote = (
-  data: string,
-  { UpToDate, ...restored }: RestoredState & { readonly UpToDate: boolean },
+/** Returns the next step of a restore that needs a confirmation, if there is one. */
+async function findRestoreStep(data: string, decided: Decisions): Promise<readonly Step[]> {
+  const { Restore, Promotion } = await callOperator(data, 'DescribeRecovery', {});
+  if (Restore === undefined) return [];
+  const { SettingsFile } = await callOperator(data, 'GetStatus', {});
+  const progress = decided.request === undefined ? await findProgress(SettingsFile) : undefined;
+  if (progress !== undefined) return [continueAfterTheft(SettingsFile, progress, decided)];
+  const { resume = false, yes } = decided;
+  if (Promotion !== undefined) return [promotionStep(data, { Restore, Promotion }, resume)];
+  const accounts = await findResumable(data);
+  const isProposed = resume || isResumedByYes(Restore) || (!yes && terminal.input.isTTY);
+  return accounts.length > 0 && isProposed ? [resumptionStep(data, Restore, accounts)] : [];
+}
+
+const continueAfterTheft = (
+  settingsFile: string,
+  { recovery, from }: Progress,
+  { share = [], findShares }: Decisions,
 ): Step => ({
-  isAnnounced: true,
-  finding: `The server now has the state of ${restoredTimeText(restored)}, and its accounts are still suspended.`,
-  remedy: UpToDate
-    ? 'Promoting it makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
-    : 'Promoting it accepts that later changes are lost, including revocations. Each account must then be resumed.',
-  async run(options) {
-    if (await writeRequest(data, 'PromoteServer', { UpToDate }, options)) return false;
-    const promoted = await callOperator(data, 'PromoteServer', { UpToDate });
-    setPromotionExitCode(promoted);
-    printNotice(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
-    printNotice(afterNewLog(data));
-    return true;
+  finding: 'The restore with --stolen is not finished.',
+  remedy: `This continues it. It needs the recovery folder ${recovery}.`,
+  async run() {
+    // This import is late because it loads all services.
+    const { restoreStolenServer } = await import('../../restore/stolen/restore.ts');
+    const { isSystem, folder } = filesBeside(settingsFile);
+    const options = {
+      copy: from,
+      at: undefined,
+      newBackup: undefined,
+      codes: await givenCodes(undefined, undefined),
+    };
+    await restoreStolenServer(recovery, isSystem ? {} : { folder }, {
+      ...options,
+      findShares,
+      shareFiles: share,
+      isDryRun: false,
+      isConfirmed: false,
+    });
+    // The accounts have yet to be secured.
+    return false;
   },
 });
-
-const afterNewLog = (data: string): string =>
-  `A new log has begun. Give its key to the witnesses: ${commandLine({ data }, 'audit', 'checkpoint')}\n` +
-  'If HSMs or volumes are on other machines, first restart all nodes, and then those hosts. ' +
-  'Before you restart a volume host, remove the file volume-host-owner from its data folder. ' +
-  'The server may be unable to end connections to volumes until that host has restarted.';
 
 const beginNewLog = (data: string, problems: readonly string[]): Step => ({
   finding: problems.join('\n') || 'The server finds nothing wrong with its log.',
@@ -148,8 +172,8 @@ const beginNewLog = (data: string, problems: readonly string[]): Step => ({
   async run(options) {
     if (await writeRequest(data, 'BeginNewLog', {}, options)) return false;
     await callOperator(data, 'BeginNewLog', {});
-    printNotice(afterNewLog(data));
-    printNotice('Tell the tenants why: their checks fail until they run them with --accept-loss.');
+    printNotice(await describeNewLog(data));
+    printNotice('Tell the tenants why.');
     printNotice(
       'If the data was put back, revoked access works again, so have them repeat their revocations.',
     );

@@ -3,9 +3,9 @@
 import { writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
+import type { Step } from '../../restore/step.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
-import type { Step } from './step.ts';
 
 /** Returns the step. `accepted` is the value of `--accept-volume`. */
 export async function findVolumeStep(data: string, accepted: string | undefined): Promise<readonly Step[]> {
@@ -32,6 +32,6 @@ const acceptStep = (data: string, VolumeId: string): Step => ({
     if (await writeRequest(data, 'AcceptVolume', { VolumeId }, options)) return false;
     await callOperator(data, 'AcceptVolume', { VolumeId });
     printNotice(`${VolumeId} keeps its present content. It has no current backup until its next capture.`);
-    return true;
+    return (await callOperator(data, 'CheckVolumes', {})).Losses === undefined;
   },
 });

@@ -13,8 +13,9 @@ import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
 import { describeLockedKeyStores } from '../promotion.ts';
+import type { ManualStep } from '../step.ts';
 import type { Progress } from '../stolen-progress.ts';
-import type { Completion, Pause } from './secure-server.ts';
+import type { Completion } from './secure-server.ts';
 
 /** Returns a shell command that starts the server, and waits until it is ready. */
 function startAndWaitCommand(layout: Layout): string {
@@ -32,9 +33,9 @@ function printSection(title: string, lines: readonly string[]): void {
 }
 
 /** Prints what the operator must do before the restore can continue, and sets the exit code to 3. */
-export function showPause(
+export function showManualStep(
   plan: RestorePlan,
-  { reason, steps }: Pause,
+  { finding, remedy }: ManualStep,
   isRunning: boolean,
   resumeCommand: string,
 ): void {
@@ -43,8 +44,9 @@ export function showPause(
   print(
     [
       '\nNOT FINISHED. All accounts stay suspended.',
-      reason,
-      ...indent([...startCommands, ...steps]),
+      finding,
+      ...indent(startCommands),
+      ...(remedy === '' ? [] : [remedy]),
       'Then continue the restore:',
       `  ${resumeCommand}`,
     ].join('\n'),

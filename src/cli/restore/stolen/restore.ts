@@ -48,12 +48,13 @@ import {
 import { repeatRestoreCommand } from '../next-steps.ts';
 import { draftRestore, planRestore, type RestoreDraft, type RestorePlan } from '../plan.ts';
 import { chooseSavedSettings } from '../saved-settings.ts';
+import { type ManualStep, manualStep } from '../step.ts';
 import { type Progress, readProgress, saveProgress } from '../stolen-progress.ts';
-import { showCompletion, showPause } from './next-steps.ts';
+import { showCompletion, showManualStep } from './next-steps.ts';
 import { describeRecoveryFolder } from './review.ts';
 import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';
-import { type Completion, hasOnlyFileSlot, type Pause, pause, secureServer } from './secure-server.ts';
+import { type Completion, hasOnlyFileSlot, secureServer } from './secure-server.ts';
 
 export interface StolenRestore extends RestoreOptions {
   /** The path of the backup to restore (`--from`). */
@@ -113,7 +114,7 @@ export async function restoreStolenServer(
 
   const outcome = await withServer(plan, () => secureServer(plan, progress.id, options.shareFiles));
   const isUp = await isRunning(plan.settings.data);
-  if (outcome.kind === 'pause') return showPause(plan, outcome, isUp, progress.command);
+  if ('finding' in outcome) return showManualStep(plan, outcome, isUp, progress.command);
   showCompletion(plan, outcome, isUp, progress);
   await rm(plan.layout.stolenRestore);
 }
@@ -224,24 +225,24 @@ async function restoreWithMatchingSeal(
 
 /**
  * Runs `work` while the server runs. A system service is started, and keeps running. Without a system
- * service, a temporary server listens on loopback. If starting the server may need a person, it returns a
- * `Pause` instead.
+ * service, a temporary server listens on loopback. If starting the server may need a person, it returns that
+ * step instead.
  */
 async function withServer(
   plan: RestorePlan,
-  work: () => Promise<Pause | Completion>,
-): Promise<Pause | Completion> {
+  work: () => Promise<ManualStep | Completion>,
+): Promise<ManualStep | Completion> {
   const { layout, settings } = plan;
   if (await isRunning(settings.data)) return work();
   const certificates = describeUnusableCertificates(settings, settings);
   if (certificates.length > 0)
-    return pause([...certificates, 'Do that before you start the server:'].join('\n'));
+    return manualStep([...certificates, 'Do that before you start the server:'].join('\n'));
   if (layout.isSystem && canStart(layout)) {
     await runStep('start', 'lockholm.service', () => startService(plan));
     return work();
   }
   if (settings.keyHost !== null || settings.store !== null || !hasOnlyFileSlot(await readSealState(settings)))
-    return pause(
+    return manualStep(
       'The server must run for the remaining steps. Start it, and unseal it if it waits for that:',
     );
   listStep('start', 'a temporary server on loopback');

@@ -1,7 +1,7 @@
 /**
  * The steps of `init --restore --stolen` (the replacement of a compromised server) that need a running
  * server: promotion, seal rotation, new root access keys and a restore drill. A step that needs a person
- * returns a `Pause` instead.
+ * is returned instead.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -23,19 +23,11 @@ import { prepareRecoveryFolder, runStep } from '../../setup/steps.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
+import { type ManualStep, manualStep } from '../step.ts';
 import { replaceProfiles, saveSeals, saveSettings, saveTheftTime } from './recovery-update.ts';
-
-/** The restore has stopped at a step that needs a person. */
-export interface Pause {
-  readonly kind: 'pause';
-  readonly reason: string;
-  /** The commands and instructions for that person, in the format of base/text/next-step.ts. */
-  readonly steps: readonly string[];
-}
 
 /** The result of a restore that has replaced the server's own secrets. */
 export interface Completion {
-  readonly kind: 'complete';
   readonly target: StepsTarget;
   /**
    * The suspended accounts for which a new root access key was saved in the recovery folder's credentials
@@ -49,12 +41,6 @@ export interface Completion {
    */
   readonly problems: readonly string[];
 }
-
-export const pause = (reason: string, ...steps: readonly string[]): Pause => ({
-  kind: 'pause',
-  reason,
-  steps,
-});
 
 /**
  * Whether the seal is unsealed only by a key file, so that no person has to supply or replace a key, PIN or
@@ -71,11 +57,11 @@ export async function secureServer(
   plan: RestorePlan,
   id: string,
   shareFiles: readonly string[],
-): Promise<Pause | Completion> {
+): Promise<ManualStep | Completion> {
   const { settings, recovery, backup } = plan;
   const { data } = settings;
   const seal = await callOperatorIfRunning(data, 'DescribeSeal', {});
-  if (seal?.Sealed) return pause(waitingFor(seal));
+  if (seal?.Sealed) return manualStep(waitingFor(seal));
   const { Theft, Backup, SealState } = await waitUntilServing(data);
   if (Theft === undefined)
     throw new Failure(
@@ -103,7 +89,7 @@ export async function secureServer(
   // installed.
   const next = settings.keyHost === null ? status.SealState.Next?.Path : undefined;
   if (next !== undefined && !readFileSync(next).equals(readFileSync(settings.seal)))
-    return pause(
+    return manualStep(
       `${settings.seal} still contains the stolen root key.`,
       `Copy ${next} over the seal on every node, and destroy the next-seal from before the restart.`,
     );
@@ -138,7 +124,7 @@ export async function secureServer(
     );
   });
   const otherAccounts = suspended.filter((account) => !isOwn(account));
-  return { kind: 'complete', target, ownAccounts, otherAccounts, status, problems };
+  return { target, ownAccounts, otherAccounts, status, problems };
 }
 
 /**
@@ -160,10 +146,10 @@ const approvalSteps = (name: string, { data }: StepsTarget): readonly string[] =
   `lockholm custodians run ${name}.json --data ${quoteForShell(data)}`,
 ];
 
-const askForPromotion = (target: StepsTarget): Pause =>
-  pause(
+const askForPromotion = (target: StepsTarget): ManualStep =>
+  manualStep(
     'The custodians must approve the promotion of this server.',
-    `lockholm backup promote --data ${quoteForShell(target.data)}${requestFlags(target, 'promote', 'Restore after a compromise')}`,
+    `lockholm recover --yes --data ${quoteForShell(target.data)}${requestFlags(target, 'promote', 'Restore after a compromise')}`,
     ...approvalSteps('promote', target),
   );
 
@@ -172,7 +158,7 @@ function findManualRotation(
   { settings }: RestorePlan,
   seal: SealState,
   target: StepsTarget,
-): Pause | undefined {
+): ManualStep | undefined {
   const hasKeyHost = settings.keyHost !== null;
   const hasNodes = settings.store !== null;
   const hasOtherSlots = !hasOnlyFileSlot(seal);
@@ -188,7 +174,7 @@ function findManualRotation(
     ? ['On the key host, at most ten minutes before the next step: lockholm seal rotate --permit']
     : [];
   const approvals = approvalSteps('rotate', target);
-  return pause(
+  return manualStep(
     `You must rotate the seal yourself, because ${reasons.join(', and ')}.`,
     ...(hasOtherSlots
       ? [

@@ -19,8 +19,8 @@ import type {
   SignedV2,
 } from '../authenticator.ts';
 import { wasDeleted } from '../deleted-access-keys.ts';
-import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
-import { expired, unrecognized } from '../signature-errors.ts';
+import { decodeSession, requireLiveSession, type SessionKeys } from '../session.ts';
+import { unrecognized } from '../signature-errors.ts';
 import { findKeySigner, findSessionSigner } from '../signer.ts';
 import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
@@ -138,7 +138,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     if (claims?.accessKeyId !== accessKeyId) return undefined;
     const signer = await findSessionSigner(accessKeyId, claims, this.#parts.rows);
     if (signer === undefined) throw unrecognized();
-    if (!isSessionLive(claims, this.#parts.sessionKeys(), this.#parts.clock.now())) throw expired();
+    requireLiveSession(claims, this.#parts.sessionKeys(), this.#parts.clock.now());
     return signer.caller;
   }
 

@@ -23,9 +23,8 @@ import type {
 } from '../authenticator.ts';
 import type { ConsoleSessions } from '../console-sessions.ts';
 import { refusalOf } from '../removed-person.ts';
-import { decodeSession, isSessionLive } from '../session.ts';
+import { decodeSession, requireLiveSession } from '../session.ts';
 import {
-  expired,
   InvalidSignature,
   MalformedSessionToken,
   mismatch,
@@ -217,7 +216,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const cached = this.#keys.cachedSession(credential, token);
     const claims = cached?.caller.session ?? decodeSession(token);
     if (claims === undefined) throw new MalformedSessionToken();
-    if (!isSessionLive(claims, this.#parts.sessionKeys(), now)) throw expired();
+    requireLiveSession(claims, this.#parts.sessionKeys(), now);
     const key = cached ?? (await this.#keys.loadSession(credential, token, claims));
     const verify = (key: SigningKey) => verifySignature(signed, key, region);
     if (key === undefined)

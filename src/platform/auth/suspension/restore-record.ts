@@ -48,7 +48,10 @@ export interface RestoreRecord extends RestoreOrigin {
   readonly retention?: Readonly<Record<string, number>>;
   /** Set if the saved settings were damaged. `retention` then has the longest possible periods. */
   readonly isRetentionUnknown?: true;
+  /** `rolled-back` means that later changes may be lost, even if the newest recovery point was restored. */
   readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
+  /** Set if a `rolled-back` server continues the repository at `newestPoint`, as an `up-to-date` one does. */
+  readonly isContinued?: true;
 }
 
 export const restoreTable = settingTable.as<RestoreRecord>();

@@ -1,0 +1,6 @@
+/**
+ * Makes the API process seem two minutes old, so that a promotion need not wait for its repository to stay
+ * unchanged (src/backup/restore/succession.ts). A server that preloads keep-quiet-period.ts does wait.
+ */
+const uptime = process.uptime.bind(process);
+if (!('keepsQuietPeriod' in globalThis)) process.uptime = () => uptime() + 120;
