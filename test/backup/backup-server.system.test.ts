@@ -110,7 +110,7 @@ test('a lost server is restored from an on-demand backup and the seal', async ()
   // The service's own data folder is not a copy to erase.
   await writeFile(config, 'data: in-place\n');
   const inPlace = await succeeds(...args.slice(0, -1), path('in-place'), '--config', config);
-  assert.match(inPlace, /lockholm backup promote/);
+  assert.match(inPlace, /lockholm recover/);
   assert.doesNotMatch(inPlace, /erase the folder/);
 
   await assert.rejects(startServer({ data: path('restored') }), /seal/);

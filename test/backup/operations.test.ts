@@ -171,9 +171,10 @@ refuses(
   { UpToDate: false },
   {
     'as a rollback with a used repository': [
-      { ...DRILL, continuous: { peek: async () => ({}) } },
+      { restore: { promoted: 'no', newestPoint: null }, continuous: { peek: async () => ({}) } },
       /needs a new repository/,
     ],
+    'without --up-to-date if the old server has written on': [{ ...DRILL, continuous: { peek: async () => ({ hash: 'later' }) } }, /not the newest/],
     'if the repository cannot be read': [
       { ...DRILL, continuous: { peek: failing(new Error('outage')) } },
       /read: outage/,
@@ -230,10 +231,25 @@ test('DeleteBackup leaves the thread pool to calls, and follows no link in the b
   assert.deepEqual([existsSync(path), existsSync(join(other, 'partial'))], [false, true]);
 });
 
-test('a drill is not reported as a recovery, which lockholm recover would promote', async () => {
-  assert.deepEqual(await (await serverIn(DRILL)).call('DescribeRecovery'), {});
-  const { call } = await serverIn({ restore: { promoted: 'no', isRecovery: true } });
-  assert.partialDeepStrictEqual(await call('DescribeRecovery'), { Pending: { UpToDate: true } });
+test('a server continues its repository only after that has stayed unchanged for two minutes', async (t) => {
+  let uptime = 119.5;
+  t.mock.method(process, 'uptime', () => uptime);
+  const peeking = (summary: object) => ({ ...DRILL, continuous: { peek: async () => ({ hash: 'newest', summary }) } });
+  const { call, parts } = await serverIn(peeking({}));
+  const waiting = { Restore: { UpToDate: false }, Promotion: { IsContinued: true, WaitSeconds: 1 } };
+  assert.partialDeepStrictEqual(await call('DescribeRecovery'), waiting);
+  await assert.rejects(call('PromoteServer', { UpToDate: false }), /may still be running/);
+  assert.equal(parts.suspension.serverState, 'unpromoted');
+  uptime = 120;
+  assert.partialDeepStrictEqual(await call('PromoteServer', { UpToDate: false }), { SuspendedAccounts: [ACCOUNT] });
+  assert.equal(parts.suspension.restore?.value.isContinued, true);
+
+  uptime = 0;
+  const handedOver = { Restore: { UpToDate: true }, Promotion: { WaitSeconds: 0 } };
+  assert.partialDeepStrictEqual(await (await serverIn(peeking({ isFinal: true }))).call('DescribeRecovery'), handedOver);
+  const moved = await serverIn(DRILL);
+  await moved.call('PromoteServer', { UpToDate: false });
+  assert.equal(moved.parts.suspension.restore?.value.isContinued, undefined);
 });
 
 test('the list of last copies is not final before the new chain has examined the objects', async () => {

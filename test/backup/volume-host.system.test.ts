@@ -292,7 +292,7 @@ test('after a restore in place, volumes have their present content, and a new re
 
   const past = ['--store', `${url}_past`];
   const marked = await lockholm(['recover', '--keep', '--yes', '--data', path('marked')]);
-  assert.equal(marked.code, 0, marked.stderr);
+  assert.equal(marked.code, 3, marked.stderr);
   await host.stop('SIGTERM');
   rmSync(path('third-host', 'volume-host-owner'));
   host = await startHost('third-host');

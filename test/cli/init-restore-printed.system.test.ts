@@ -15,6 +15,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   realpathSync,
   rmSync,
   statSync,
@@ -23,6 +24,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { restrictionFor } from '../../src/cli/off-site-backup/authorized-keys.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
@@ -30,6 +32,7 @@ import { lockholmFunction } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { follow, printedCommand, runPrinted } from '../support/printed-commands.ts';
+import { startServer } from '../support/server.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('script', 'unshare');
@@ -40,6 +43,7 @@ const endpoint = `https://127.0.0.1:${await reservePorts()}`;
 const terminal = { cwd, env: { AWS_SHARED_CREDENTIALS_FILE: at('safe/credentials') } };
 const env = { ...programEnvironment, HOME: cwd, SHELL: '/bin/bash' };
 const RESTORE = 'lockholm init --restore safe --folder server';
+const REAL_WAIT = ['--import', join(import.meta.dirname, '../support/keep-quiet-period.ts')];
 const OBJECT = randomBytes(6 * 2 ** 20);
 let server: ChildProcess | undefined;
 let ciphertext = '';
@@ -51,19 +55,20 @@ async function run(command: string, code = 0): Promise<string> {
 }
 
 /** Runs a command on a terminal, and gives the same answer to each question. */
-async function answer(command: string, text: string): Promise<string> {
+async function answer(command: string, text: string, code = 0): Promise<string> {
   const child = spawn('script', ['-qec', `${lockholmFunction}\n${command}`, '/dev/null'], { cwd, env });
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
     output += chunk.replaceAll('\r', '');
     if (/(?:yes|\]): $/.test(output)) child.stdin.write(`${text}\n`);
   });
-  assert.deepEqual(await once(child, 'close'), [0, null], output);
+  assert.deepEqual(await once(child, 'close'), [code, null], output);
+  assert.ok((output.match(/yes: /g)?.length ?? 0) <= 1, `more than one question:\n${output}`);
   return output;
 }
 
-async function start(): Promise<void> {
-  const serve = [lockholmMain, 'serve', '--config', at('server/lockholm.yaml')];
+async function start(...nodeFlags: readonly string[]): Promise<void> {
+  const serve = [...nodeFlags, lockholmMain, 'serve', '--config', at('server/lockholm.yaml')];
   server = spawn(process.execPath, serve, { env, stdio: 'ignore' });
   await run('lockholm admin wait');
 }
@@ -93,11 +98,11 @@ const hashesIn = (folder: string) =>
       .map((name) => [name, hash('sha256', readFileSync(join(at(folder), name)))]),
   );
 
-/** Returns the promotion that a restore has printed. Starting the server must be the only other step. */
+/** Returns the `recover` that a restore has printed. Starting the server must be the only other step. */
 function promotionIn(printed: string): string {
   const [, steps = ''] = /^Next:\n((?: {2}.*\n)+)/m.exec(printed) ?? assert.fail(printed);
-  assert.match(steps, /^.*(?:serve --config|systemctl).*\n {2}lockholm backup promote(?: --yes)?\n$/);
-  return printedCommand(steps, 'promote');
+  assert.match(steps, /^.*(?:serve --config|systemctl).*\n {2}lockholm recover\n$/);
+  return printedCommand(steps, 'recover');
 }
 
 before(async () => {
@@ -147,16 +152,81 @@ test('a restore onto a full disk names the folder, and a size that is enough', {
   assert.equal(code, 0, output);
 });
 
-test('without a terminal, the restore prints the command for a lost log, and an unused repository leads back', async () => {
+test('a rehearsal is not promoted, and changes neither the running server nor its repository', async () => {
+  await run(RESTORE);
+  await start();
+  await run('lockholm backup promote --up-to-date');
+  const rehearsal = 'lockholm recover --yes --data rehearsal';
+  await run('lockholm backup restore backup --data rehearsal');
+  const flags = ['--data', at('rehearsal'), '--seal', at('safe/seal'), '--backup', at('backup'), '--listen', '127.0.0.1:0'];
+  const copy = spawn(process.execPath, [...REAL_WAIT, lockholmMain, 'serve', ...flags], {
+    env: programEnvironment,
+    stdio: 'ignore',
+  });
+  try {
+    await run('lockholm admin wait --data rehearsal');
+    // The idle server writes a recovery point within a minute.
+    assert.match(await run(rehearsal, 1), /the old server has run since the restore/);
+  } finally {
+    if (copy.kill()) await once(copy, 'close');
+  }
+  await run('lockholm key create after-rehearsal');
+  await loseServer();
+});
+
+test('a lost server takes three commands, keeps its repository, and shuts the old server out', async () => {
+  assert.match(await answer(RESTORE, 'yes', 2), /Nothing was changed.*--from TRUSTED-BACKUP .*--stolen/s);
+  assert.equal(existsSync(at('server')), false);
+  await run(RESTORE);
+  await start();
+  await run('lockholm backup promote --up-to-date');
+  succeeded(await s3Caller(callee())('PUT', '/files/deleted', { body: 'before the loss' }));
+  await run('lockholm backup drill');
+  const before = new Date().toISOString();
+  succeeded(await s3Caller(callee())('DELETE', '/files/deleted'));
+  await stop();
+  renameSync(at('server'), at('old-server'));
+
+  const recover = promotionIn(await answer(RESTORE, ''));
+  await start(...REAL_WAIT);
+  const untouched = hashesIn('backup');
+  assert.match(await run(recover, 1), /repeat this command with --yes/);
+  assert.match(await answer(recover, '', 1), /Nothing has changed.*lockholm recover/);
+  assert.deepEqual(hashesIn('backup'), untouched);
+  const promoted = await answer(recover, 'yes', 3);
+  assert.match(promoted, /Waiting \d+ seconds.*accounts stay suspended.*vault .* on this machine.*passed a restore drill/s);
+  await answer(recover, '', 3);
+  assert.equal((await s3Caller(callee())('GET', '/files/large')).status, 403);
+  await follow(await answer(printedCommand(promoted, '--resume'), 'yes', 3), 'key-store restore', terminal);
+  assert.match(await run(recover), /nothing to recover/);
+  assert.deepEqual(globSync('backup-*', { cwd }), []);
+  await run(`lockholm backup retrieve s3://files/deleted --at ${before}`);
+  assert.equal((await s3Caller(callee())('GET', '/files/deleted')).text, 'before the loss');
+
+  await loseServer();
+  renameSync(at('old-server'), at('server'));
+  await assert.rejects(startServer({ data: at('server/data'), args: ['--config', at('server/lockholm.yaml')] }), /has replaced it/);
+  await loseServer();
+});
+
+test('the answer no resumes the accounts at once', async () => {
+  const recover = promotionIn(await run(RESTORE));
+  await start();
+  const printed = await answer(recover, 'no', 3);
+  assert.match(printed, /its accounts are resumed/);
+  assert.doesNotMatch(printed, /deletions can be cancelled/);
+  assert.ok((await s3Caller(callee())('GET', '/files/large')).bytes.equals(OBJECT));
+  await loseServer();
+});
+
+test('--new-backup needs an unused place, and an unused repository leads back', async () => {
   assert.match(await run(`${RESTORE} --new-backup safe`, 2), /outside \S+safe/);
   assert.match(await run(`${RESTORE} --new-backup server/data/inner`, 2), /outside \S+data/);
   assert.match(await run(`${RESTORE} --new-backup other-safe`, 2), /is not empty/);
   assert.match(await run(`${RESTORE} --new-backup backup/inner`, 2), /must not change/);
   assert.equal(existsSync(at('server')), false);
-  const printed = await run(RESTORE);
-  assert.doesNotMatch(printed.slice(printed.indexOf('\nNext:')), /--up-to-date/);
-  const careful = printedCommand(printed, '--new-backup');
-  promotionIn(await run(careful));
+  promotionIn(await run(RESTORE));
+  promotionIn(await run(`${RESTORE} --new-backup`));
   // A repeated run continues with the same repository.
   promotionIn(await run(RESTORE));
   assert.deepEqual(globSync('backup-restored-*', { cwd }), ['backup-restored-1']);
@@ -165,21 +235,20 @@ test('without a terminal, the restore prints the command for a lost log, and an 
   const refused = await run(RESTORE, 2);
   assert.match(refused, /backup-restored-1 has no recovery point/);
   const [flag] = /--backup \S+/.exec(refused) ?? assert.fail(refused);
-  assert.match(await answer(`${RESTORE} ${flag}`, 'yes'), /Next:\n.*\n.*promote --up-to-date/);
+  promotionIn(await run(`${RESTORE} ${flag}`));
   await loseServer();
 });
 
-test('pressing Enter leads to a new repository, and a second loss restores from that', async () => {
+test('after --new-backup, a second loss restores from the new repository', async () => {
   await loseServer();
   const old = hashesIn('backup');
-  const promote = promotionIn(await answer(RESTORE, ''));
+  const promote = promotionIn(await run(`${RESTORE} --new-backup`));
   // An image's file is named after a recovery point's number, and the image's id.
   const images = (folder: string) =>
     new Set(readdirSync(at(`${folder}/clusters`)).map((name) => name.replace(/^\d+-/, '')));
   assert.equal(images('backup-restored-1').intersection(images('backup')).size, 1);
   await start();
-  assert.match(await answer(promote, ''), /The accounts stay suspended.*review and resume each account/s);
-  assert.match(await answer(promote, 'yes'), /UNKNOWN.*All accounts are resumed/s);
+  assert.match(await answer(promote, 'resume', 3), /UNKNOWN.*Account 0{12} is resumed/s);
   await run('lockholm key create second');
 
   // The HSMs were never unlocked, so the new repository has their keys only from the old one.
@@ -191,14 +260,9 @@ test('pressing Enter leads to a new repository, and a second loss restores from 
   );
   assert.match(await run(`${RESTORE} --backup backup --dry-run`), /continued in \S+backup-restored-1/);
 
-  // The operator starts the server, and only then finds that the log rules out --up-to-date.
-  await run(RESTORE);
+  const again = promotionIn(await run(`${RESTORE} --new-backup`));
   await start();
-  const advice = await run('lockholm backup promote', 1);
-  await stop();
-  const again = promotionIn(await run(advice.match(/^ {2}.*$/gm)?.join(' && ') ?? assert.fail(advice)));
-  await start();
-  await follow(await run(again), 'key-store restore', terminal);
+  await follow(await run(`${again} --yes`, 3), 'key-store restore', terminal);
   assert.equal((await kms('Decrypt', { CiphertextBlob: ciphertext })).Plaintext, btoa('secret'));
   await kms('DescribeKey', { KeyId: 'alias/second' });
   assert.ok((await s3Caller(callee())('GET', '/files/large')).bytes.equals(OBJECT));
@@ -218,7 +282,7 @@ test('the advice for a rotated seal leaves the seal where the configuration has 
   await loseServer();
   const printed = await run(RESTORE);
   await start();
-  await follow(printed, 'promote', terminal);
+  await run(`${promotionIn(printed)} --yes`, 3);
   await run('lockholm seal rotate --yes');
   await stop();
   const [earlier, rotated] = ['safe/seal', 'server/seal/seal'].map((path) => readFileSync(at(path)));
@@ -236,7 +300,7 @@ test('the advice for a rotated seal leaves the seal where the configuration has 
   assert.deepEqual(readFileSync(at('server/seal/seal')), rotated);
   assert.deepEqual(readFileSync(at('safe/seal.~1~')), earlier);
   await start();
-  await follow(restored, 'promote', terminal);
+  await run(`${promotionIn(restored)} --yes`, 3);
   assert.ok((await s3Caller(callee())('GET', '/files/large')).bytes.equals(OBJECT));
 });
 
@@ -246,10 +310,9 @@ test('a restore from a former repository says where its calls end, and keeps the
   await loseServer();
   appendFileSync(at('safe/lockholm.yaml'), 'backup-days: 60\n');
   const [former, goBack] = [repository(), `${RESTORE} --at ${new Date().toISOString()}`];
-  const next = (await run(RESTORE)).split('\nNext:')[1] ?? assert.fail();
-  await follow(next, 'init --restore', terminal);
+  await run(`${RESTORE} --new-backup`);
   await start();
-  assert.match(await follow(next, 'promote', terminal), /All accounts are resumed/);
+  assert.match(await run('lockholm backup promote --yes'), /All accounts are resumed/);
   await run('lockholm key create third');
   await stop();
   const later = repository();
@@ -267,7 +330,7 @@ test('a restore from a former repository says where its calls end, and keeps the
   assert.match(folderSettings(), /^backup-days: 60$/m);
   await start();
   assert.match(
-    await run(`${promotionIn(restored)} --yes`),
+    await run(`${promotionIn(restored)} --yes`, 3),
     /are undone.*repository ends at \S+, so any calls after that are UNKNOWN/s,
   );
   assert.match(await run('lockholm backup list'), /file "repositories"/);
@@ -281,17 +344,33 @@ test('a new repository in a bucket gets the last copies, and so does the prefix 
     await loseServer();
     const promote = promotionIn(await run(`${RESTORE} --new-backup ${flags.join(' ')}`));
     await start();
-    const promoted = await run(promote);
+    const promoted = await run(`${promote} --yes`, 3);
     if (flags.length === 0) await follow(promoted, 'key-store restore', terminal);
   }
   assert.equal((await kms('Decrypt', { CiphertextBlob: ciphertext })).Plaintext, btoa('secret'));
   assert.ok(readFileSync(at('safe/lockholm.yaml'), 'utf8').includes(`${prefix.url}-restored-1\n`));
 });
 
-test('after a restore from an off-site copy, the recovery folder is updated, and --yes resumes no account', async () => {
+test('a server that is lost with its backup disk is recovered from an off-site copy', async () => {
   await loseServer();
-  const promote = promotionIn(await run(`${RESTORE} --from backup-restored-2 --backup elsewhere`));
+  const lost = `${RESTORE} --backup elsewhere`;
+  assert.match(await run(lost, 2), /name it with --from/);
+  const recover = promotionIn(await run(`${lost} --from backup-restored-2`));
   assert.match(readFileSync(at('safe/lockholm.yaml'), 'utf8'), /^backup: \S+elsewhere$/m);
   await start();
-  assert.match(await run(`${promote} --yes`), /off-site copy. The accounts stay suspended/);
+  await run('lockholm custody declare --off-site-backup us');
+  const promoted = await run(`${recover} --yes`, 3);
+  assert.match(promoted, /accounts stay suspended.*machine add off-site-backup/s);
+  assert.match(await run('lockholm backup promote --yes'), /accounts stay suspended/);
+  await run(`${recover} --yes`, 3);
+  assert.equal((await s3Caller(callee())('GET', '/files/large')).status, 403);
+  const resumed = await run(`${printedCommand(promoted, '--resume')} --yes`, 3);
+  await follow(resumed, 'key-store restore', terminal);
+  await follow(resumed, 'declare --confirm', terminal);
+  assert.equal((await kms('Decrypt', { CiphertextBlob: ciphertext })).Plaintext, btoa('secret'));
+
+  assert.doesNotMatch(await run(recover, 3), /suspended|key store|declarations/);
+  mkdirSync(at('.ssh'));
+  writeFileSync(at('.ssh/authorized_keys'), `${restrictionFor(at('elsewhere'), undefined)} ssh-ed25519 KEY\n`);
+  assert.match(await run(recover), /nothing to recover/);
 });

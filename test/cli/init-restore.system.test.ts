@@ -99,7 +99,7 @@ test('bad input gives one sentence, and changes nothing', async () => {
     ['stranger', 1, /stranger\/seal cannot decrypt the recovery point.* Nothing was restored/],
     ['garbled', 1, /garbled\/seal/],
     ['incomplete', 2, /name \S+roots.pem, but neither it nor \S+backup-ca exists/],
-    ['safe --backup unmounted', 2, /has no backup: mount its disk/],
+    ['safe --backup unmounted', 2, /has no backup: mount its disk.* --from/],
     ['safe --backup damaged', 1, /is damaged.* choose an earlier recovery point with --at \d/],
     ['safe --backup run', 2, /name it with --from/],
     ['safe --from run', 2, /needs a new repository/],
@@ -128,9 +128,9 @@ test('an interrupted restore and an interrupted promotion both complete when the
   await start();
   await run('admin wait');
 
-  const [, promote = '', request = ''] =
-    /lockholm (backup promote .* --request (\S+) --by ana) /.exec(printed) ?? [];
-  await run(`${promote} --reason restore`);
+  assert.match(printed, /^ {2}lockholm recover$/m);
+  const request = at('up-to-date.json');
+  await run(`backup promote --up-to-date --request ${request} --by ana --reason restore`);
   sign(request, 'ana', 'ben');
   // The repository can be read, but not written.
   renameSync(at('backup/partial'), at('partial'));
@@ -165,10 +165,11 @@ test('with --at, the printed commands go back in time, and continue in a new rep
   assert.match(await run(`init --folder server --restore safe --at ${time}`), /An earlier run has restored/);
   await start();
 
+  assert.match(printed, /^ {2}lockholm recover$/m);
   const [, promote = '', request = ''] =
-    /lockholm (backup promote --request (\S+) --by ana) /.exec(printed) ?? [];
-  await run(`${promote} --reason restore`);
-  sign(request, 'ana', 'ben');
+    /lockholm (recover .* --request (\S+)) --by NAME /.exec(await run('recover --yes', 1)) ?? [];
+  await run(`${promote} --by ana --reason restore`, 3);
+  sign(at(request), 'ana', 'ben');
   const [, resume = '', file = ''] =
     /lockholm (account resume .* --request (\S+)) --by NAME --reason /.exec(
       await run(`custodians run ${request}`),
@@ -188,18 +189,21 @@ test('with --stolen, the restore stops for each approval of the custodians, and 
   let printed = await run('init --folder server --restore vault --from run --backup third --stolen --yes', 3);
   await start();
   for (const [action, code] of [
-    ['backup promote', 3],
+    ['recover', 3],
     ['seal rotate --stolen', 0],
   ] as const) {
     const [, command = '', request = ''] =
       /^ {2}lockholm (.* --request (\S+)) --by NAME /m.exec(printed) ?? assert.fail(printed);
     assert.ok(command.startsWith(action), printed);
-    await run(`${command} --by ana --reason compromise`);
+    rmSync(at(request), { force: true });
+    await run(`${command} --by ana --reason compromise`, code);
     sign(at(request), 'ana', 'ben');
     const approved = await run(`custodians run ${request}`, code);
     const [, next] = /\n {2}lockholm (init --restore .*)\n/.exec(approved) ?? [];
     assert.doesNotMatch(approved, /create-access-key/);
-    printed = await run(next ?? assert.fail(approved), code);
+    assert.ok(next, approved);
+    // `recover` continues the restore as well as the printed command does.
+    printed = await run(action === 'recover' ? 'recover --yes' : next, code);
   }
   assert.match(printed, /passed a restore drill.*create-access-key .* 0{12} --request/s);
   assert.deepEqual(readFileSync(at('vault/seal')), readFileSync(at('server/seal/seal')));

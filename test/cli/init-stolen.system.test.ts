@@ -317,7 +317,7 @@ test('an ordinary restore of the earlier backup sees the theft in the recovery f
   assert.doesNotMatch(refusal, /--seal/);
   const printed = await run('backup restore run --data plain --seal safe/seal.~1~');
   assert.match(printed, /before a reported theft/);
-  assert.doesNotMatch(printed, /promote --up-to-date/);
+  assert.doesNotMatch(printed, /To replace the old server/);
 });
 
 test('a stolen secret that the restore cannot replace is listed, and the exit code is 3', async () => {

@@ -72,7 +72,7 @@ test('without a repository, the server enters recovery mode, and the steps of re
   const run = (...args: string[]) => lockholm([...args, '--data', node.data]);
   await waitFor('recovery mode', async () => /is in recovery mode/.test((await run('status')).stderr));
   const { code, stderr } = await run('recover', '--keep', '--yes');
-  assert.equal(code, 0, stderr);
+  assert.equal(code, 3, stderr);
   await client.read(0, 512);
   assert.equal((await run('status', '--check')).code, 1);
 

@@ -97,7 +97,7 @@ test('a new repository does not end recovery mode, and keeping the state suspend
     );
   await assert.rejects(start(), /was found behind its backup repository/);
   const kept = await lockholm(['recover', '--keep', '--yes', '--data', data]);
-  assert.equal(kept.code, 0, kept.stderr);
+  assert.equal(kept.code, 3, kept.stderr);
   const server = await start();
   const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });
   assert.deepEqual(SuspendedAccounts, ['000000000000']);

@@ -26,8 +26,10 @@ async function recover(state: 'recovery-mode' | 'serving', problems: readonly st
     CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [], LostEntries: [] },
     CreateCheckpoint: {},
     DescribeCustodians: { Custodians: 'null' },
-    GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })) },
-    DescribeRecovery: state === 'recovery-mode' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
+    GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })), Backup: {} },
+    ListLastCopies: {},
+    DescribeRecovery:
+ state === 'recovery-mode' ? { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} } : {},
   };
   const changes: string[] = [];
   const server = createServer(({ url = '' }, response) => {
@@ -48,7 +50,7 @@ async function recover(state: 'recovery-mode' | 'serving', problems: readonly st
   closing.defer(await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening')));
   const args = ['recover', '--yes', '--data', data, ...flags];
   const { stderr } = await inThisProcess(
-    (program) => registerRecover(program, { flags: [] } as never),
+    (program) => registerRecover(program, { flags: [] } as never, () => assert.fail('no drill is due')),
     args,
     {},
   );

@@ -54,7 +54,7 @@ describe('errors', () => {
   });
 
   test('for expired sessions', () => {
-    const { status, body } = errorReply(expired());
+    const { status, body } = errorReply(expired(false));
     assert.equal(status, 400);
     assert.ok(typeof body === 'function');
     const request = { head: { path: '/' }, requestId: '1' } as AnsweredRequest;

@@ -50,7 +50,7 @@ export async function followRecover(data: string): Promise<void> {
   const { stdout } = await recover(data);
   const [, digest = ''] = /lockholm recover --rows (\w+) --yes/.exec(stdout) ?? assert.fail(stdout);
   const { code, stderr } = await recover(data, '--rows', digest, '--yes');
-  assert.equal(code, 0, stderr);
+  assert.equal(code, /Restart the server|For the/.test(stderr) ? 3 : 0, stderr);
 }
 
 /** Opens the database of a data folder, as an attacker would. */

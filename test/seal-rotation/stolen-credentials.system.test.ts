@@ -131,10 +131,10 @@ test('a restore of a backup that records only an earlier theft is not up to date
     await writeFile(path('safe/theft-reported'), `${reported}\n`);
     return run(0, 'backup', 'restore', path('repo'), '--data', path(name), '--seal', path('safe/seal'));
   };
-  assert.match(await restore('same', Reported), /promote --up-to-date/);
+  assert.match(await restore('same', Reported), /To replace the old server/);
   const printed = await restore('earlier', new Date(Date.parse(Reported) + 1).toISOString());
   assert.match(printed, /before a reported theft/);
-  assert.doesNotMatch(printed, /promote --up-to-date/);
+  assert.doesNotMatch(printed, /To replace the old server/);
 });
 
 test('a record of a theft that cannot be decoded counts as missing, and fails no restore', async () => {
@@ -170,7 +170,7 @@ test('a disk that was rolled back to before the theft cannot be resumed after re
   await rm(data, { recursive: true });
   await rename(path('snapshot'), data);
   await assert.rejects(site.start('data'), /run lockholm recover --keep/);
-  await run(0, 'recover', '--keep', '--yes', '--data', data);
+  await run(3, 'recover', '--keep', '--yes', '--data', data);
   await initRepository(path('after-keep'), 'after-keep');
   await site.use('data', 'after-keep');
   const { UnsecuredAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });

@@ -3,4 +3,6 @@
  * unchanged (src/backup/restore/succession.ts). A server that preloads keep-quiet-period.ts does wait.
  */
 const uptime = process.uptime.bind(process);
-if (!('keepsQuietPeriod' in globalThis)) process.uptime = () => uptime() + 120;
+// Test processes load this file too, with check-bounds.ts.
+const isApiProcess = process.argv[1]?.includes('api-process') === true;
+if (isApiProcess && !('keepsQuietPeriod' in globalThis)) process.uptime = () => uptime() + 120;

@@ -1,13 +1,13 @@
 import { count, flag, isoTime, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
-import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
+import { getLastRestore, type RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
 import { RowError } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { restoredStateOf } from '../restore/restored-time.ts';
 import { examineSuccession } from '../restore/succession.ts';
 import type { BackupParts } from '../status.ts';
 
-type Parts = Pick<BackupParts, 'suspension' | 'continuous'>;
+type Parts = Pick<BackupParts, 'rows' | 'suspension' | 'continuous'>;
 
 const restoreShape = structure(
   {
@@ -48,17 +48,17 @@ export const describeRecovery = (parts: Parts) =>
     audit: [],
     async run() {
       const { suspension } = parts;
-      // The cached record can lack a confirmation of the facts. A damaged row must not make the call fail.
-      await suspension.load().catch((error: unknown) => error instanceof RowError || Promise.reject(error));
       const restore = suspension.restore?.value;
       if (restore === undefined) return {};
+      // The cache can lack a confirmation of the facts, but it outlasts damage to the row.
+      const current = (await getLastRestore(parts.rows).catch(() => undefined))?.value ?? restore;
       const Restore = {
         ...restoredStateOf(restore),
         Started: isoTime(restore.started),
         IsRollback: restore.newestPoint === null,
         IsRecovery: restore.isRecovery === true,
         UpToDate: restore.promoted === 'up-to-date',
-        MayLackFacts: restore.mayLackFacts === true,
+        MayLackFacts: current.mayLackFacts === true,
       };
       if (restore.promoted === 'no') {
         const { isHandedOver, ...Promotion } = await describePromotion(restore, parts);

@@ -27,7 +27,8 @@ test('the operator can accept older volumes, which are then backed up again', as
   damages.older('volumes');
   const choices = await follow(await statusOfLostVolumes(), 'recover', terminal, 1);
   assert.equal((await site.run('recover --yes')).code, 1, '--yes alone accepts nothing');
-  for (const id of Object.values(volumes)) await follow(choices, `--accept-volume ${id}`, terminal);
+  for (const [index, id] of Object.values(volumes).entries())
+    await follow(choices, `--accept-volume ${id}`, terminal, index === 0 ? 3 : 0);
   assert.equal((await site.run('status')).code, 0);
   await requireGoodBackup('old.');
 });
@@ -64,7 +65,7 @@ test('the operator can keep an older database, and a CA that was replaced since 
   await refusal();
   for (const line of ['recover --keep --yes', 'backup init after-keep']) {
     const { code, output } = await site.run(line);
-    assert.equal(code, 0, output);
+    assert.equal(code, line.startsWith('recover') ? 3 : 0, output);
   }
   // The former repository does not keep the server from listing the rows that contradict its audit log.
   await starts();
@@ -76,13 +77,13 @@ test('the operator can keep an older database, and a CA that was replaced since 
   await restart();
   const advice = (await site.run('recover')).output;
   assert.doesNotMatch(advice, /backup restore \S*after-keep/, 'the new repository is empty');
-  const accepted = await follow(advice, 'recover --rows', terminal);
+  const accepted = await follow(advice, 'recover --rows', terminal, 3);
   assert.match(accepted, /Rows accepted: \d+\. Restart the server/);
   assert.match(await follow(accepted, 'recover', terminal, 1), /Restart the server/);
   await restart();
   assert.ok(readFileSync(join(data, 'tls/ca.key'), 'utf8') === key, 'the server has another CA');
   const recovered = await site.run('recover --yes');
-  assert.match(recovered.output, /has the state of \S+ or earlier.*account resume/s);
+  assert.match(recovered.output, /has the state of \S+ or earlier.*recover --resume/s);
   assert.match((await site.run('account resume 000000000000 --yes')).output, /as it was at \S+ or earlier/);
   assert.doesNotMatch((await site.run('status')).output, /VolumeDataLost|RowsRefused/);
 });
@@ -91,7 +92,7 @@ async function keepOlderDatabase(): Promise<void> {
   await site.reset();
   damages.older('lockholm.db*');
   await refusal();
-  assert.equal((await site.run('recover --keep --yes')).code, 0);
+  assert.equal((await site.run('recover --keep --yes')).code, 3);
 }
 
 test('after --keep, recover prints a command that brings back the later changes', async () => {

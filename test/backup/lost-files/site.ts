@@ -185,15 +185,12 @@ export async function buildSite() {
     },
     /** Runs the commands that a restore has printed to replace the server. */
     async takeOver(printed: string): Promise<void> {
-      const from = printed.search(/^(?:To replace the old server|Only if the log allows|Next:)/m);
-      const steps = printedCommands(printed.slice(from).replace(/\nNext:.*/s, ''));
-      assert.ok(
-        steps.some((step) => step.includes('promote')),
-        printed,
-      );
+      const from = printed.search(/^(?:To replace the old server|Next:)/m);
+      const steps = printedCommands(printed.slice(from));
+      assert.match(steps.at(-1) ?? '', /^lockholm recover/, printed);
       for (const step of steps)
         if (step.startsWith('lockholm serve')) assert.equal(await start(step), undefined);
-        else await follow(step, '', terminal);
+        else await follow(step.startsWith('lockholm recover') ? `${step} --yes` : step, '', terminal);
     },
     async [Symbol.asyncDispose]() {
       await stop();

@@ -298,7 +298,7 @@ test('the recovery folder and the backup alone bring back an object, with the pr
 
   const restored = await run('lockholm init --folder machine/server --restore disk/safe', home);
   await start();
-  const promoted = await run(printedCommand(restored, 'backup promote'), home);
+  const promoted = await run(`${printedCommand(restored, 'recover')} --yes`, home, 3);
   // A restored data folder has no profile that names the CA.
   await waitAt(`https://127.0.0.1:${port}`);
   await run(`${exportIn(promoted)}\n${printedCommand(promoted, at(secrets))}`, home);

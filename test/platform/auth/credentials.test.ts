@@ -170,10 +170,11 @@ for (const [way, send] of Object.entries(ways)) {
       });
 
       test('is refused if its session has expired or was revoked', async () => {
-        await assert.rejects(send(create(), await roleSession({ expires: now / 1000 })), EXPIRED);
+        const late = { ...EXPIRED, message: /is expired$/ };
+        await assert.rejects(send(create(), await roleSession({ expires: now / 1000 })), late);
         await assert.rejects(
           send(create({ sessionKeys: () => [{ id: 9, created: now }] }), session),
-          EXPIRED,
+          { ...EXPIRED, message: /restored from a backup.*lockholm login/ },
         );
       });
 

@@ -48,7 +48,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     .replace(/backup (?:create|list|prune)/g, '$& --data past')
     .replaceAll('/mnt', cwd)
     .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
-    .replace('account resume', '$& --yes')
+    .replace(/recover(?= --data| --resume)/g, '$& --yes')
     .replace('backup prune', '$& --yes')
     .replace('lockholm status --data data', `${AWAIT_FIRST_BACKUP}\n$&`)
     .replace(/^lockholm admin wait --data new$/m, '$&\n! lockholm status --data new')
@@ -64,7 +64,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     env,
   });
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /The drill passed.*All accounts are resumed.*is resumed.*now begins at/s);
+  assert.match(stdout, /The drill passed(?:.*The recovery is complete){3}.*now begins at/s);
   assert.match(stdout, /serve --data \S+new --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
   assert.match(stdout, /and is complete.*no changes were lost/s);
   assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);

@@ -53,7 +53,8 @@ test('a database is restored, and one that was put back is in recovery mode unti
     const page = blockWith('deployment/high-availability', text)
       .replace(/\/etc\/lockholm|\/mnt\/backups/g, cwd)
       .replace(/postgres:\S+/, url)
-      .replace('account resume', '$& --yes')
+      .replace('recover --data', 'recover --yes --data')
+      .replace('# exits with 3', '|| [ $? = 3 ] $&')
       .replace(/^lockholm (serve .*) &$/gm, '$1');
     const env = { ...common, LOCKHOLM_SEAL: seal, LOCKHOLM_STORE: url, WHEN: new Date().toISOString() };
     const { code, stdout, stderr } = await runShell([lockholmFunction, serveFunction, page].join('\n'), {
@@ -67,7 +68,7 @@ test('a database is restored, and one that was put back is in recovery mode unti
   const credentials = await createRootKey(single.data);
   await single.stop();
   const url = await postgres.createDatabase();
-  assert.match(await run('--up-to-date', url), /All accounts are resumed/);
+  assert.match(await run('backup restore /mnt', url), /The recovery is complete/);
 
   const past = `${url}_past`;
   const name = new URL(url).pathname.slice(1);

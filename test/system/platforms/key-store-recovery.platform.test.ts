@@ -99,9 +99,9 @@ test('the recovery folder and the backup alone bring everything back on a new ma
   await server.destroy();
   await startServer();
   const restored = await server.run(blockWith('docs/operations/recovery.md', 'init --restore'));
-  const [, next = ''] =
-    /^Only if the log allows.*:\n((?: {2}.*\n)+)/m.exec(restored) ?? assert.fail(restored);
-  const promoted = await server.run(next);
+  const [, next = ''] = /^Next:\n((?: {2}.*\n)+)/m.exec(restored) ?? assert.fail(restored);
+  const { code, stdout: promoted } = await server.attempt(`${next.trimEnd()} --yes`);
+  assert.equal(code, 3, promoted);
   assert.equal((await server.attempt('lockholm status --check')).code, 1);
   await server.run(`${exportIn(promoted)}\n${printedCommand(promoted, 'key-store restore')}`);
   await assertHealthy();

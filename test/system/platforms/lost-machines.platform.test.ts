@@ -70,18 +70,26 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
   },
 ];
 
-/** Runs the commands that `init --restore` has printed. Ana requests, and Ben approves. */
-function runPrinted(machine: Machine, output: string): Promise<string> {
-  const [, commands = ''] =
-    /^(?:Only if the log allows.*|Next):\n((?: {2}.*\n)+)/m.exec(output) ?? assert.fail(output);
-  assert.ok(
-    commands
-      .trim()
-      .split('\n')
-      .filter((line) => !line.includes('custodians approve')).length <= 2,
-    commands,
-  );
-  return machine.run(commands.replace('SSH-KEY', 'ana --yes').replace('SSH-KEY', 'ben --yes'));
+/** Runs the commands that `init --restore` has printed, and the approvals. Ana requests, and Ben approves. */
+async function runPrinted(machine: Machine, output: string): Promise<string> {
+  const [, commands = ''] = /^Next:\n((?: {2}.*\n)+)/m.exec(output) ?? assert.fail(output);
+  const [start = '', recover, ...others] = commands.trim().split('\n');
+  assert.deepEqual(others, []);
+  const started = await machine.run(start);
+  if (recover === undefined) return started;
+  for (let round = 0; ; round++) {
+    const { code, stdout, stderr } = await machine.attempt(`${recover} --yes`);
+    const [, request, file] = /(lockholm .* --request (\S+)) --by NAME/.exec(
+      // Leave out the step for a compromised server.
+      (stdout + stderr).replace(/.*seal rotate --stolen.*/g, ''),
+    ) ?? [];
+    // Exit code 3 remains while key stores are locked.
+    if (request === undefined) return [0, 3].includes(code) ? stdout : assert.fail(stdout + stderr);
+    assert.ok(round < 10, stdout + stderr);
+    await machine.attempt(`rm -f ${file}; ${request} --yes --by ana --reason restore`);
+    const approve = `lockholm custodians approve ${file} --yes --key`;
+    await machine.run(`${approve} ana\n${approve} ben --run`);
+  }
 }
 
 test('the page has a row for each machine that is lost here, and no other', () => {

@@ -71,6 +71,7 @@ export function registerRecover(program: Command, settings: BackupSettings, runD
     if (!(await apply(steps, recoveryMode !== undefined))) return;
 
     const { Restore, Promotion } = await callOperator(data, 'DescribeRecovery', {});
+    if (Promotion !== undefined) process.exitCode = EXIT_INCOMPLETE;
     if (Restore === undefined || Promotion !== undefined) return showResult(done, [], options);
     const drill = await findDrillStep(data, Restore, self, runDrill);
     // The drill can take hours, so first name what people can do meanwhile.

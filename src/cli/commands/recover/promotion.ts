@@ -17,7 +17,8 @@ import { printNotice } from '../../terminal/output.ts';
 import { ask, askYesOrNo, terminal } from '../../terminal/prompt.ts';
 import { describePreview } from '../account/resume.ts';
 
-type Recovery = Required<OperatorOutput<'DescribeRecovery'>>;
+type Described = OperatorOutput<'DescribeRecovery'>;
+type Recovery = { readonly [Name in keyof Described]-?: NonNullable<Described[Name]> };
 export type Restore = Recovery['Restore'];
 
 const POLL_MS = 1000;

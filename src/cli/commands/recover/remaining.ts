@@ -1,6 +1,6 @@
 /** Finds what people must still do on a server that was restored and promoted. */
 
-import { userInfo } from 'node:os';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
@@ -120,7 +120,7 @@ function keyStoreSteps(status: Status): readonly RemainingStep[] {
       : 'As its owner';
     return [`${store}. ${Problem}`, ...(Command === undefined ? [] : [`    ${where}: ${Command}`])];
   });
-  const own = [FIRST_ACCOUNT, readAsRestored(SettingsFile, SettingsFile)?.signInAccount];
+  const own: readonly unknown[] = [FIRST_ACCOUNT, readAsRestored(SettingsFile, SettingsFile)?.signInAccount];
   return [
     {
       finding: ['These key stores cannot be used yet:', ...lines].join('\n'),
@@ -146,7 +146,7 @@ async function offSiteSteps({ Facts, Backup: { Repository } }: Status): Promise<
         isNotice: true,
       },
     ];
-  const file = join(userInfo().homedir, '.ssh', 'authorized_keys');
+  const file = join(homedir(), '.ssh', 'authorized_keys');
   const lines = (await readFileIfExists(file))?.split('\n') ?? [];
   const namesRepository = (line: string) =>
     [`${Repository}"`, `${Repository}'"`].some((end) => line.includes(end));

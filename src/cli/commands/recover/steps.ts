@@ -5,6 +5,7 @@
  */
 
 import { writeRequest } from '../../client/approval-request.ts';
+import { configuredCommandLine } from '../../client/command-line.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import type { FindShares } from '../../client/seal-shares.ts';
 import { filesBeside } from '../../installation/layout.ts';
@@ -54,7 +55,7 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   const rowStep = findRowStep(data, rows, decided.rows);
   // Restore rows from the backup before any other step, because a missing row can be the cause of the other
   // problems.
-  if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup)) return [rowStep];
+  if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup)) return [beforeOtherSteps(data, rowStep, decided)];
   const accept = rowStep === undefined ? [] : [rowStep];
   const all = await findProblems(data);
   const problems = all
@@ -118,6 +119,17 @@ const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
     if (await writeRequest(data, 'ClaimStorage', {}, options)) return false;
     await callOperator(data, 'ClaimStorage', {});
     return true;
+  },
+});
+
+/** Makes a step that has hidden the others report whether any are left. */
+const beforeOtherSteps = (data: string, step: Step, decided: Decisions): Step => ({
+  ...step,
+  async run(options) {
+    if (!(await step.run(options))) return false;
+    if ((await findSteps(data, decided)).length === 0) return true;
+    printNotice(`For the next step, run: ${configuredCommandLine(data, 'recover')}`);
+    return false;
   },
 });
 
