@@ -466,7 +466,7 @@ groups:
           summary: The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up
             yet.
           description: Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. If
-            the server is lost before that, promote its successor without `--up-to-date`.
+            the server is lost before that, repeat that change on its successor before you resume the accounts.
       - alert: LockholmDiskAtReserve
         expr: lockholm_problem{kind="BackupContentBehind"} == 1
         for: 5m
@@ -497,8 +497,8 @@ groups:
           cause: AllAccountsSuspended
         annotations:
           summary: Every account is suspended after a restore, so the server serves no application.
-          description: "The restore may have brought back access that was revoked. Review and resume each account: see
-            docs/operations/recovery.md#go-back-to-an-earlier-time."
+          description: The restore may have brought back access that was revoked. Run `lockholm recover`, which shows that and
+            resumes the accounts.
       - alert: LockholmDatabaseCorrupt
         expr: lockholm_problem{kind="DatabaseCorrupt"} == 1
         for: 0m
@@ -822,8 +822,8 @@ groups:
           cause: NotPromoted
         annotations:
           summary: The server was restored but has not been promoted, so it writes no backups and runs no HSMs or scheduled jobs.
-          description: "If it replaces a lost server, promote it: see docs/operations/recovery.md#resume-the-accounts. If this is
-            a restore drill, stop the server when you are done."
+          description: If it replaces a lost server, run `lockholm recover`. If this is a restore drill, stop the server when you
+            are done.
       - alert: LockholmRestoreUnfinished
         expr: lockholm_problem{kind="AccountsSuspended"} == 1
         for: 30m
@@ -832,5 +832,5 @@ groups:
           cause: AccountsSuspended
         annotations:
           summary: Some accounts are still suspended after a restore.
-          description: "The restore may have brought back access that was revoked. Review and resume each account: see
-            docs/operations/recovery.md#go-back-to-an-earlier-time."
+          description: The restore may have brought back access that was revoked. Run `lockholm recover`, which shows that and
+            resumes the accounts.

@@ -174,7 +174,10 @@ refuses(
       { restore: { promoted: 'no', newestPoint: null }, continuous: { peek: async () => ({}) } },
       /needs a new repository/,
     ],
-    'without --up-to-date if the old server has written on': [{ ...DRILL, continuous: { peek: async () => ({ hash: 'later' }) } }, /not the newest/],
+    'without --up-to-date if the old server has written on': [
+      { ...DRILL, continuous: { peek: async () => ({ hash: 'later' }) } },
+      /not the newest/,
+    ],
     'if the repository cannot be read': [
       { ...DRILL, continuous: { peek: failing(new Error('outage')) } },
       /read: outage/,
@@ -234,19 +237,27 @@ test('DeleteBackup leaves the thread pool to calls, and follows no link in the b
 test('a server continues its repository only after that has stayed unchanged for two minutes', async (t) => {
   let uptime = 119.5;
   t.mock.method(process, 'uptime', () => uptime);
-  const peeking = (summary: object) => ({ ...DRILL, continuous: { peek: async () => ({ hash: 'newest', summary }) } });
+  const peeking = (summary: object) => ({
+    ...DRILL,
+    continuous: { peek: async () => ({ hash: 'newest', summary }) },
+  });
   const { call, parts } = await serverIn(peeking({}));
   const waiting = { Restore: { UpToDate: false }, Promotion: { IsContinued: true, WaitSeconds: 1 } };
   assert.partialDeepStrictEqual(await call('DescribeRecovery'), waiting);
   await assert.rejects(call('PromoteServer', { UpToDate: false }), /may still be running/);
   assert.equal(parts.suspension.serverState, 'unpromoted');
   uptime = 120;
-  assert.partialDeepStrictEqual(await call('PromoteServer', { UpToDate: false }), { SuspendedAccounts: [ACCOUNT] });
+  assert.partialDeepStrictEqual(await call('PromoteServer', { UpToDate: false }), {
+    SuspendedAccounts: [ACCOUNT],
+  });
   assert.equal(parts.suspension.restore?.value.isContinued, true);
 
   uptime = 0;
   const handedOver = { Restore: { UpToDate: true }, Promotion: { WaitSeconds: 0 } };
-  assert.partialDeepStrictEqual(await (await serverIn(peeking({ isFinal: true }))).call('DescribeRecovery'), handedOver);
+  assert.partialDeepStrictEqual(
+    await (await serverIn(peeking({ isFinal: true }))).call('DescribeRecovery'),
+    handedOver,
+  );
   const moved = await serverIn(DRILL);
   await moved.call('PromoteServer', { UpToDate: false });
   assert.equal(moved.parts.suspension.restore?.value.isContinued, undefined);

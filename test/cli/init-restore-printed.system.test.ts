@@ -15,8 +15,8 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  renameSync,
   realpathSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -32,8 +32,8 @@ import { lockholmFunction } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { follow, printedCommand, runPrinted } from '../support/printed-commands.ts';
-import { startServer } from '../support/server.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
 
 await requirePrograms('script', 'unshare');
 
@@ -158,7 +158,16 @@ test('a rehearsal is not promoted, and changes neither the running server nor it
   await run('lockholm backup promote --up-to-date');
   const rehearsal = 'lockholm recover --yes --data rehearsal';
   await run('lockholm backup restore backup --data rehearsal');
-  const flags = ['--data', at('rehearsal'), '--seal', at('safe/seal'), '--backup', at('backup'), '--listen', '127.0.0.1:0'];
+  const flags = [
+    '--data',
+    at('rehearsal'),
+    '--seal',
+    at('safe/seal'),
+    '--backup',
+    at('backup'),
+    '--listen',
+    '127.0.0.1:0',
+  ];
   const copy = spawn(process.execPath, [...REAL_WAIT, lockholmMain, 'serve', ...flags], {
     env: programEnvironment,
     stdio: 'ignore',
@@ -194,7 +203,10 @@ test('a lost server takes three commands, keeps its repository, and shuts the ol
   assert.match(await answer(recover, '', 1), /Nothing has changed.*lockholm recover/);
   assert.deepEqual(hashesIn('backup'), untouched);
   const promoted = await answer(recover, 'yes', 3);
-  assert.match(promoted, /Waiting \d+ seconds.*accounts stay suspended.*vault .* on this machine.*passed a restore drill/s);
+  assert.match(
+    promoted,
+    /Waiting \d+ seconds.*accounts stay suspended.*vault .* on this machine.*passed a restore drill/s,
+  );
   await answer(recover, '', 3);
   assert.equal((await s3Caller(callee())('GET', '/files/large')).status, 403);
   await follow(await answer(printedCommand(promoted, '--resume'), 'yes', 3), 'key-store restore', terminal);
@@ -205,7 +217,10 @@ test('a lost server takes three commands, keeps its repository, and shuts the ol
 
   await loseServer();
   renameSync(at('old-server'), at('server'));
-  await assert.rejects(startServer({ data: at('server/data'), args: ['--config', at('server/lockholm.yaml')] }), /has replaced it/);
+  await assert.rejects(
+    startServer({ data: at('server/data'), args: ['--config', at('server/lockholm.yaml')] }),
+    /has replaced it/,
+  );
   await loseServer();
 });
 
@@ -371,6 +386,9 @@ test('a server that is lost with its backup disk is recovered from an off-site c
 
   assert.doesNotMatch(await run(recover, 3), /suspended|key store|declarations/);
   mkdirSync(at('.ssh'));
-  writeFileSync(at('.ssh/authorized_keys'), `${restrictionFor(at('elsewhere'), undefined)} ssh-ed25519 KEY\n`);
+  writeFileSync(
+    at('.ssh/authorized_keys'),
+    `${restrictionFor(at('elsewhere'), undefined)} ssh-ed25519 KEY\n`,
+  );
   assert.match(await run(recover), /nothing to recover/);
 });

@@ -29,7 +29,9 @@ async function recover(state: 'recovery-mode' | 'serving', problems: readonly st
     GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })), Backup: {} },
     ListLastCopies: {},
     DescribeRecovery:
- state === 'recovery-mode' ? { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} } : {},
+      state === 'recovery-mode'
+        ? { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} }
+        : {},
   };
   const changes: string[] = [];
   const server = createServer(({ url = '' }, response) => {

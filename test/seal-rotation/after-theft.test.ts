@@ -262,6 +262,10 @@ test('a damaged record of a theft blocks a resume, but not the recovery that rep
   await assert.rejects(plan(), RowError);
   const suspension = new Suspension(rows, Date);
   await suspension.load();
-  const described = await describeRecovery({ rows, suspension, continuous: undefined }).run({}, newCall(), null);
+  const described = await describeRecovery({ rows, suspension, continuous: undefined }).run(
+    {},
+    newCall(),
+    null,
+  );
   assert.partialDeepStrictEqual(described, { Restore: { UpToDate: true }, Promotion: {} });
 });

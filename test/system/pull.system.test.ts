@@ -234,7 +234,10 @@ test('after a restore from a run, the stolen root access key works after none of
   const steps = commandsIn(await operator(`${rotate} --yes`));
   const resume = steps.pop() ?? assert.fail();
   const again = commandsIn(await operator('lockholm backup promote --data back', 3));
-  assert.deepEqual(again.filter((command) => !command.includes('declare --confirm')), [...steps, resume]);
+  assert.deepEqual(
+    again.filter((command) => !command.includes('declare --confirm')),
+    [...steps, resume],
+  );
   for (const step of steps) {
     assert.match(await operator(`${resume} --yes`, 1), /cannot be resumed/);
     await assertShutOut();

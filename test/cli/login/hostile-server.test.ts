@@ -159,7 +159,10 @@ test("another key for the server's log needs a new confirmation", async () => {
   await withLock(origin, () => saveLogin({ version: LOGIN_VERSION, ...pinned, roles: {}, sessions: {} }));
   const outputOf = async (logKey: string) => Object.values(await login({ logKey }, origin)).join('\n');
   const changed = await outputOf('another');
-  assert.match(changed, /has changed since your last login. Nothing else.*pinned.*another.*restored from a backup/s);
+  assert.match(
+    changed,
+    /has changed since your last login. Nothing else.*pinned.*another.*restored from a backup/s,
+  );
   assert.doesNotMatch(changed, /Provider|Client/);
   assert.doesNotMatch(await outputOf('pinned'), /has changed since your last login/);
 });

@@ -172,10 +172,10 @@ for (const [way, send] of Object.entries(ways)) {
       test('is refused if its session has expired or was revoked', async () => {
         const late = { ...EXPIRED, message: /is expired$/ };
         await assert.rejects(send(create(), await roleSession({ expires: now / 1000 })), late);
-        await assert.rejects(
-          send(create({ sessionKeys: () => [{ id: 9, created: now }] }), session),
-          { ...EXPIRED, message: /restored from a backup.*lockholm login/ },
-        );
+        await assert.rejects(send(create({ sessionKeys: () => [{ id: 9, created: now }] }), session), {
+          ...EXPIRED,
+          message: /restored from a backup.*lockholm login/,
+        });
       });
 
       test('identifies a session until its account ends all earlier sessions', async (t) => {

@@ -79,10 +79,11 @@ async function runPrinted(machine: Machine, output: string): Promise<string> {
   if (recover === undefined) return started;
   for (let round = 0; ; round++) {
     const { code, stdout, stderr } = await machine.attempt(`${recover} --yes`);
-    const [, request, file] = /(lockholm .* --request (\S+)) --by NAME/.exec(
-      // Leave out the step for a compromised server.
-      (stdout + stderr).replace(/.*seal rotate --stolen.*/g, ''),
-    ) ?? [];
+    const [, request, file] =
+      /(lockholm .* --request (\S+)) --by NAME/.exec(
+        // Leave out the step for a compromised server.
+        (stdout + stderr).replace(/.*seal rotate --stolen.*/g, ''),
+      ) ?? [];
     // Exit code 3 remains while key stores are locked.
     if (request === undefined) return [0, 3].includes(code) ? stdout : assert.fail(stdout + stderr);
     assert.ok(round < 10, stdout + stderr);

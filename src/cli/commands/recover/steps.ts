@@ -55,7 +55,8 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   const rowStep = findRowStep(data, rows, decided.rows);
   // Restore rows from the backup before any other step, because a missing row can be the cause of the other
   // problems.
-  if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup)) return [beforeOtherSteps(data, rowStep, decided)];
+  if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup))
+    return [beforeOtherSteps(data, rowStep, decided)];
   const accept = rowStep === undefined ? [] : [rowStep];
   const all = await findProblems(data);
   const problems = all
