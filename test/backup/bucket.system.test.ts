@@ -260,6 +260,7 @@ test('the commands for a backup in docs/deployment/external-object-storage.md wo
     shellBlocks('docs/operations/recovery.md').find((block) => block.startsWith('lockholm backup restore')),
   ]
     .join('\n')
+    .replace('lockholm recover', '$& --yes')
     .replace('/mnt/backups/lockholm --data', '$LOCKHOLM_BACKUP --data')
     .replace('s3://backups/lockholm', store.newPrefix().url)
     .replace('https://s3.example.com', store.endpoint)

@@ -256,6 +256,7 @@ test('a damaged record of a theft blocks a resume, but not the recovery that rep
   const { store, rows, plan, recordTheft } = await suspendedAccount(t, 4, {
     isRecovery: true,
     newestPoint: 'hash',
+    promoted: 'up-to-date',
   });
   await recordTheft();
   await damageRow({ store, rows }, 'setting', 'theft');

@@ -262,5 +262,5 @@ test('a compromise names the active accounts, and --up-to-date does not resume t
   const promoted = await operator('lockholm backup promote --up-to-date --data newest', 3);
   assert.match(promoted, /lockholm account secure/);
   assert.equal((await site.s3('GET', '/files/large', { credentials })).status, 403);
-  assert.equal((await site.operator('DescribeRecovery')).Promotion, undefined);
+  assert.deepEqual(Object.keys(await site.operator<object>('DescribeRecovery')), ['Restore']);
 });

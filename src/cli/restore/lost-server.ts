@@ -140,7 +140,7 @@ export async function restoreServer(
     throw hasDataRefusal(settings, '--from');
   if (source === 'backup' && draft.copy === undefined)
     await checkCurrentRepository(configured, given.backup !== undefined);
-  if (source === 'backup' && !options.isDryRun) await ruleOutAttacker(configured, options);
+  await ruleOutAttacker(configured, options);
   const change = await chooseNewRepository(configured, options, earlier);
   const plan = change
     ? await planRestore({
@@ -177,8 +177,11 @@ export async function restoreServer(
 }
 
 /** Asks on a terminal, and rejects with the command for a compromised server if there was an attacker. */
-async function ruleOutAttacker(plan: RestorePlan, { copy, at, shareFiles }: RestoreOptions): Promise<void> {
-  if (terminal.input.isTTY !== true) return;
+async function ruleOutAttacker(
+  plan: RestorePlan,
+  { copy, at, shareFiles, isDryRun }: RestoreOptions,
+): Promise<void> {
+  if (plan.source !== 'backup' || isDryRun || terminal.input.isTTY !== true) return;
   printNotice(
     'This restore keeps the old server’s seal and access keys. If they were stolen, they must be replaced.',
   );

@@ -85,7 +85,7 @@ async function runPrinted(machine: Machine, output: string): Promise<string> {
         (stdout + stderr).replace(/.*seal rotate --stolen.*/g, ''),
       ) ?? [];
     // Exit code 3 remains while key stores are locked.
-    if (request === undefined) return [0, 3].includes(code) ? stdout : assert.fail(stdout + stderr);
+    if (request === undefined) return code === 0 || code === 3 ? stdout : assert.fail(stdout + stderr);
     assert.ok(round < 10, stdout + stderr);
     await machine.attempt(`rm -f ${file}; ${request} --yes --by ana --reason restore`);
     const approve = `lockholm custodians approve ${file} --yes --key`;

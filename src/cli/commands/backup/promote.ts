@@ -10,8 +10,8 @@ import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { terminal } from '../../terminal/prompt.ts';
-import { awaitQuietRepository, resumeAccounts } from '../recover/promotion.ts';
-import { findRemainingSteps } from '../recover/remaining.ts';
+import { awaitQuietRepository, resumeAccounts } from './promotion-steps.ts';
+import { findRemainingSteps } from './remaining-steps.ts';
 
 export function registerPromote(backup: Command): void {
   const command = backup

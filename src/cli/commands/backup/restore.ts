@@ -259,8 +259,9 @@ function nextSteps(
   const { newestPoint, path, seal: generation, store, isFinal } = restore;
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
+  const configFlag = config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
-  const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
+  const serve = `  lockholm serve ${where}${storeFlag}${flags}${configFlag}${objectFlags(options)}`;
   // Start an installed server through systemd. If root started it by hand, it would write files into the
   // repository that the service cannot read.
   const isService = config === SYSTEM_FILE && existsSync(filesBeside(config).unit);
@@ -270,7 +271,7 @@ function nextSteps(
         '  systemctl restart lockholm  # first put any new database or prefix in its settings',
       ]
     : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
-  const recover = `  lockholm recover ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}`;
+  const recover = `  lockholm recover ${where}${configFlag}`;
   const folderSwitch = findFolderSwitch(options);
   const switchFolder = folderSwitch ? [switchCommand(folderSwitch)] : [];
   const prepare = [...switchFolder, ...commands, ...installSealSteps(options)];

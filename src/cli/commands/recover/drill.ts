@@ -9,7 +9,7 @@ import type { Step } from '../../restore/step.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { settingFlags } from '../backup/bucket.ts';
 import { drillFailure, type RunDrill, runWithProgress } from '../backup/drill.ts';
-import type { Restore } from './promotion.ts';
+import type { Restore } from '../backup/promotion-steps.ts';
 
 /** Returns the step, unless the server has no repository, or its last drill has passed since the restore. */
 export async function findDrillStep(

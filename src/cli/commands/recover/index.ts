@@ -18,9 +18,9 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { terminal } from '../../terminal/prompt.ts';
 import { addBucketOptions, addSealOptions, type BackupSettings, givenShares } from '../backup/bucket.ts';
 import type { RunDrill } from '../backup/drill.ts';
+import { awaitAutomaticUnlock, findRemainingSteps, type RemainingStep } from '../backup/remaining-steps.ts';
 import { findDrillStep } from './drill.ts';
 import { findRecoveryModeStep } from './recovery-mode.ts';
-import { awaitAutomaticUnlock, findRemainingSteps, type RemainingStep } from './remaining.ts';
 import { addDecisionOptions, findSteps } from './steps.ts';
 
 function defineCommand(program: Command, settings: BackupSettings) {

@@ -16,7 +16,13 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { terminal } from '../../terminal/prompt.ts';
-import { describeNewLog, findResumable, isResumedByYes, promotionStep, resumptionStep } from './promotion.ts';
+import {
+  describeNewLog,
+  findResumable,
+  isResumedByYes,
+  promotionStep,
+  resumptionStep,
+} from '../backup/promotion-steps.ts';
 import { findRowStep, RESTART } from './rows.ts';
 import { findVolumeStep } from './volumes.ts';
 
