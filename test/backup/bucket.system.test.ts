@@ -279,7 +279,7 @@ test('the commands for a backup in docs/deployment/external-object-storage.md wo
   const script = [lockholmFunction, serveFunction, page].join('\n');
   const { code, stdout, stderr } = await runShell(script, { cwd: path('page'), env });
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /every object matches its hash.*is authentic.*All accounts are resumed/s);
+  assert.match(stdout, /every object matches its hash.*is authentic.*The recovery is complete/s);
   assert.ok(!(stdout + stderr).includes(secretAccessKey));
 });
 
