@@ -17,7 +17,7 @@ import { inThisProcess } from '../support/command-line.ts';
 
 const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
 
-async function recover(state: 'recovery-mode' | 'serving', problems: readonly string[], ...flags: string[]) {
+async function recover(state: 'recovery-mode' | 'restored' | 'serving', problems: readonly string[], ...flags: string[]) {
   await using closing = new AsyncDisposableStack();
   const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
   closing.defer(() => rm(data, { recursive: true }));
@@ -28,10 +28,11 @@ async function recover(state: 'recovery-mode' | 'serving', problems: readonly st
     DescribeCustodians: { Custodians: 'null' },
     GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })), Backup: {} },
     ListLastCopies: {},
-    DescribeRecovery:
-      state === 'recovery-mode'
-        ? { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} }
-        : {},
+    DescribeRecovery: {
+      'recovery-mode': { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} },
+      restored: { Restore: { RestoredTo: 'noon', UpToDate: true }, Promotion: {} },
+      serving: {},
+    }[state],
   };
   const changes: string[] = [];
   const server = createServer(({ url = '' }, response) => {
@@ -79,4 +80,9 @@ test('--yes alone does not claim a disputed bucket', async () => {
   assert.match(stderr, /add --claim-bucket/);
   assert.deepEqual(changes, []);
   assert.deepEqual((await recover('serving', dispute, '--claim-bucket')).changes, ['ClaimStorage']);
+});
+
+test('a --yes for another decision does not promote a restored server', async () => {
+  assert.deepEqual((await recover('restored', [], '--new-log')).changes, ['BeginNewLog']);
+  assert.deepEqual((await recover('restored', [])).changes, ['PromoteServer']);
 });

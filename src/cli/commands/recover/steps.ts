@@ -144,6 +144,9 @@ const beforeOtherSteps = (data: string, step: Step, decided: Decisions): Step =>
 async function findRestoreStep(data: string, decided: Decisions): Promise<readonly Step[]> {
   const { Restore, Promotion } = await callOperator(data, 'DescribeRecovery', {});
   if (Restore === undefined) return [];
+  // A `--yes` that was given for another decision must not promote a rehearsal, or resume its accounts.
+  const { rows, newLog, claimBucket, acceptVolume } = decided;
+  if (!Restore.IsRecovery && (rows ?? newLog ?? claimBucket ?? acceptVolume) !== undefined) return [];
   const { SettingsFile } = await callOperator(data, 'GetStatus', {});
   const progress = decided.request === undefined ? await findProgress(SettingsFile) : undefined;
   if (progress !== undefined) return [continueAfterTheft(SettingsFile, progress, decided)];
