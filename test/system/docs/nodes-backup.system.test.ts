@@ -101,7 +101,7 @@ test('a database is restored, and one that was put back is in recovery mode unti
   const logId = () =>
     sql(past, "SELECT content FROM lockholm.stored_row WHERE tbl = 'setting' AND id = 'identity'");
   const before = await logId();
-  assert.match(await run('--keep', past), /later changes are lost.*is resumed/s);
+  assert.match(await run('--keep', past), /later changes are lost.*The recovery is complete/s);
   assert.notDeepEqual(await logId(), before);
 
   const back = await lockholm(['backup', 'restore', repository, '--store', '', '--data', join(cwd, 'back')]);
