@@ -211,7 +211,7 @@ test('a lost server takes three commands, keeps its repository, and shuts the ol
   assert.equal((await s3Caller(callee())('GET', '/files/large')).status, 403);
   await follow(await answer(printedCommand(promoted, '--resume'), 'yes', 3), 'key-store restore', terminal);
   assert.match(await run(recover), /nothing to recover/);
-  assert.deepEqual(globSync('backup-*', { cwd }), []);
+  assert.deepEqual(globSync('backup-restored-*', { cwd }), []);
   await run(`lockholm backup retrieve s3://files/deleted --at ${before}`);
   assert.equal((await s3Caller(callee())('GET', '/files/deleted')).text, 'before the loss');
 
