@@ -63,12 +63,12 @@ test('a damaged newest recovery point does not hide the declarations before it',
   lose('server', 'safe');
   fs.cpSync(at('original-safe'), at('safe'), { recursive: true });
   fs.truncateSync(at(`backup/points/${fs.readdirSync(at('backup/points')).sort().at(-1)}`), 10);
-  assert.match(await run(`${rollback} --new-backup ${at('second')}`, 3), /declare --confirm/);
+  await run(`${rollback} --new-backup ${at('second')}`, 3);
   await start(t, 'server');
   assert.match(await run(`status --json ${config}`, 1), /archivist/);
 
   // The damaged recovery point may have had a later declaration.
-  await run(`backup promote --yes ${config}`);
+  assert.match(await run(`backup promote --yes ${config}`), /declare --confirm/);
   const env = { HOME: at('home'), AWS_SHARED_CREDENTIALS_FILE: at('safe/credentials') };
   const created = await lockholm(['key', 'create', 'ledger'], { env });
   assert.equal(created.code, 0, created.stderr);
