@@ -14,7 +14,7 @@ export {
   replacedWarnings,
 } from './restore/recovery-files.ts';
 export { restoreCommand } from './restore/restore-command.ts';
-export { type RestoredState, restoredTimeText } from './restore/restored-time.ts';
+export { restoredTimeText } from './restore/restored-time.ts';
 
 /** Rejects with BackupError unless the folder has a repository of a known format. */
 export const readFolderIdentity = (path: string): Promise<RepositoryIdentity> =>

@@ -17,7 +17,11 @@ import { inThisProcess } from '../support/command-line.ts';
 
 const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
 
-async function recover(state: 'recovery-mode' | 'restored' | 'serving', problems: readonly string[], ...flags: string[]) {
+async function recover(
+  state: 'recovery-mode' | 'restored' | 'serving',
+  problems: readonly string[],
+  ...flags: string[]
+) {
   await using closing = new AsyncDisposableStack();
   const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
   closing.defer(() => rm(data, { recursive: true }));

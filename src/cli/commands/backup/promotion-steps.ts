@@ -45,7 +45,8 @@ export function promotionStep(data: string, { Restore, Promotion }: Recovery, re
   const stops = Promotion.IsContinued ? ', and stops any other that writes to its repository' : '';
   const effects = {
     'up-to-date': 'Nothing was lost, so all accounts are resumed.',
-    resume: 'Any later changes are lost. With --yes, the accounts are resumed, so access that was revoked later works again.',
+    resume:
+      'Any later changes are lost. With --yes, the accounts are resumed, so access that was revoked later works again.',
     review: 'Any later changes are lost, including revocations. With --yes, the accounts stay suspended.',
   };
   return {
