@@ -80,7 +80,10 @@ test('no stolen access key can be activated after the account is secured', async
   await writeFile(path('data/credentials'), '');
   // The command asks whether the HSM machine is the account's own.
   printed = await run(3, 'account', 'secure', '--yes', '--data', data);
-  await run(0, ...(/lockholm (account secure --keep.*)/.exec(printed)?.[1] ?? assert.fail(printed)).split(' '));
+  await run(
+    0,
+    ...(/lockholm (account secure --keep.*)/.exec(printed)?.[1] ?? assert.fail(printed)).split(' '),
+  );
   for (const { named, credentials } of stolenKeys) {
     assert.equal((await call('iam:UpdateAccessKey', { ...named, Status: 'Active' })).code, 'NoSuchEntity');
     await run(1, 'account', 'access-key', 'activate', named.AccessKeyId, '--data', data);
