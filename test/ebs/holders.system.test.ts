@@ -116,8 +116,11 @@ async function listed(Subject: string, principal: string): Promise<string | unde
   return Access.find(({ Principal }) => Principal === `${IAM}:${principal}`)?.Conditions.join();
 }
 
-/** Waits until `who-can` lists exactly these principals with suspended keys, which cannot resume. */
-const listsAsWaiting = (Subject: string, names: readonly string[]) =>
+/**
+ * Waits until `who-can` lists exactly these principals with suspended keys, which cannot resume.
+ * `working` are those that have another key.
+ */
+const listsAsWaiting = (Subject: string, names: readonly string[], working: readonly string[] = []) =>
   waitForSuccess(
     'the host to confirm the suspensions',
     async () => {
@@ -125,7 +128,11 @@ const listsAsWaiting = (Subject: string, names: readonly string[]) =>
       const { WaitingKeys } = await site.operator<ListAccessResponse>('ListAccess', question);
       assert.deepEqual(
         WaitingKeys,
-        names.map((name) => ({ Principal: `${IAM}:${name}`, CanResume: false })),
+        names.map((name) => ({
+          Principal: `${IAM}:${name}`,
+          CanResume: false,
+          HasWorkingKey: working.includes(name),
+        })),
       );
     },
     IN_TIME,
@@ -357,6 +364,13 @@ test('a key waits once its session has ended, until a client replaces it', async
   const question = { Who: `${IAM}:role/guests`, Subject: volume };
   const { Notes } = await site.operator<{ Notes: string[] }>('AskCustody', question);
   assert.match(Notes.join(), /is suspended, and never works again/);
+
+  await connection(volume, user);
+  await listsAsWaiting(
+    volume,
+    ['role/jobs', 'user/staying', 'role/guests', 'user/rotated'],
+    ['user/staying'],
+  );
 
   // Two clients can share a key, and each can replace it, whatever was issued in between.
   const replace = async (id: string, key: Connection) =>

@@ -142,6 +142,7 @@ describe('a disk', { ...withMounts, concurrency: true }, () => {
     await disk.deleteKey();
     await disk.shown(WAITS);
     await waitsUntil(disk, () => disk.useKey(next));
+    assert.doesNotMatch(disk.notices(), /Canonical String/);
   });
 
   test('stays with its server and Region when the profile names others', async () => {

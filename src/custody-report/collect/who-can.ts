@@ -27,6 +27,7 @@ import {
   bucketGate,
   diskGate,
   type Gate,
+  isHolder,
   isReading,
   KEPT_CONNECTION_KEY,
   type KeyPermissions,
@@ -83,7 +84,11 @@ export async function whoCan(
   const entries = paths.map(([principal, path]) => entryOf(principal, path, action, gate));
   const Access = ownerOf ? withinLimit(entries, gate.account) : entries;
   const unexamined = new Set(paths.flatMap(([, path]) => path.flatMap((step) => step.unexamined ?? [])));
-  const WaitingKeys = gate.waiting?.map(({ arn, canResume }) => ({ Principal: arn, CanResume: canResume }));
+  const WaitingKeys = gate.waiting?.map(({ id = '', arn, canResume }) => ({
+    Principal: arn,
+    CanResume: canResume,
+    HasWorkingKey: isHolder(gate, { id, name: arn }),
+  }));
   return {
     Arn: gate.arn,
     Account: gate.account,

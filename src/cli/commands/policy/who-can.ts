@@ -43,7 +43,7 @@ export function registerWhoCan(policy: Command): void {
       : await callOperator(data, 'ListAccess', { Action, Subject });
     const { Arn, IsTruncated, UnexaminedAccounts } = listed;
     const Access = await selectEntries(listed, data, who, isTenant);
-    const WaitingKeys = listed.WaitingKeys && (await entriesOfPerson(data, who, listed.WaitingKeys));
+    const WaitingKeys = await selectWaitingKeys(listed, data, who);
     if (json)
       printJson({
         Arn,
@@ -67,7 +67,19 @@ export function registerWhoCan(policy: Command): void {
 }
 
 function printWaitingKeys(keys: model.ListAccessResponse['WaitingKeys'] = []): void {
-  for (const { Principal, CanResume } of keys) print(waitingKeyText(Principal, CanResume));
+  for (const { Principal, CanResume, HasWorkingKey } of keys)
+    print(`${waitingKeyText(Principal, CanResume)}${HasWorkingKey ? ' Another key of theirs works.' : ''}`);
+}
+
+/** `who` may be a principal that only the table has, so both lists are searched together. */
+async function selectWaitingKeys(
+  { Access, WaitingKeys }: model.ListAccessResponse,
+  data: string,
+  who: string | undefined,
+): Promise<model.ListAccessResponse['WaitingKeys']> {
+  if (WaitingKeys === undefined) return undefined;
+  const named = new Set(await entriesOfPerson(data, who, [...Access, ...WaitingKeys]));
+  return WaitingKeys.filter((key) => named.has(key));
 }
 
 /** Returns the entries that `who` names, and those that may include that principal. */

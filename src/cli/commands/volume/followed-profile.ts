@@ -107,4 +107,4 @@ async function findLastRenewal(
 
 /** Returns the notice of a coming pause. It follows the id of the volume. */
 export const pauseText = (time: number): string =>
-  `will pause at ${isoTime(time)}, when its session expires. Reads and writes then wait until the profile has new credentials. The command cannot see a change to environment variables.`;
+  `will pause at ${isoTime(time)}, when its session expires. Reads and writes then wait until the profile has new credentials. If they are in environment variables, unmount before that time, because the command cannot see a change to those.`;

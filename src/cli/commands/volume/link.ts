@@ -218,7 +218,8 @@ async function findTarget(
 
 export const withoutBrackets = (host: string): string => (host.startsWith('[') ? host.slice(1, -1) : host);
 
-const reasonOf = (error: unknown): string => messageOf(error) || 'the connection was closed';
+/** The later lines of a signature error differ at every attempt, so the notice would be repeated. */
+const reasonOf = (error: unknown): string => messageOf(error).split('\n')[0] || 'the connection was closed';
 
 /** Yields at once, and then after growing pauses, until the signal aborts. */
 async function* attempts(signal: AbortSignal): AsyncGenerator<void> {

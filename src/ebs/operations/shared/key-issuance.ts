@@ -51,17 +51,17 @@ export async function issueKey(
     throw incorrectState('The connection key to replace was revoked, or belongs to an earlier attachment.');
   const facts = await describeCaller(ec2, call);
   const own = findOwnKey(keys, facts);
+  const isRenewal = replaced !== undefined && replaced !== own && replaced.holder.id === facts.holder.id;
+  const marked = isRenewal ? withKey(before, { ...replaced, isReplaced: true }) : before;
   if (own !== undefined) {
     const { number } = own;
     // Keep the original request, unless it has been refused. This request has just been allowed.
     const isKept = own.request !== undefined && !isSuspended(before, number);
-    const attachment = isKept ? before : withKey(before, { ...facts, number });
+    const attachment = isKept ? marked : withKey(marked, { ...facts, number });
     return { number, attachment: withSuspension(attachment, number, false, call.time) };
   }
   const number = nextKeyNumber(before);
-  const added = withKey(before, { ...facts, number });
-  const isRenewal = replaced !== undefined && replaced.holder.id === facts.holder.id;
-  const attachment = isRenewal ? withKey(added, { ...replaced, isReplaced: true }) : added;
+  const attachment = withKey(marked, { ...facts, number });
   return { number, attachment: await withinLimit(ec2, attachment, replaced, call.time) };
 }
 

@@ -21,6 +21,7 @@ export type AccessEntry = ValueOf<typeof accessEntry>;
 const waitingKey = structure({
   Principal: doc(text, 'The ARN of the holder, or of a user or role that obtained its session.'),
   CanResume: doc(flag, 'Whether the key works again if that access is restored.'),
+  HasWorkingKey: doc(flag, 'Whether the principal also has a key that is not suspended.'),
 });
 
 /** The operator's socket has this operation too. */
