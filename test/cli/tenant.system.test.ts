@@ -131,11 +131,11 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   const { Credentials } = await sts.getFederationToken({ Name: 'guest', Policy: policy('Allow') });
   const { AccessKeyId = '', SecretAccessKey = '', SessionToken = '' } = Credentials ?? {};
   const guest = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken };
-  await assert.rejects(add(guest), /Only a user of the account/);
+  await assert.rejects(add(guest), /may belong to an external principal/);
   const declaration = { MachineId: `machine_${'0'.repeat(24)}`, Provider: 'nobody' };
   await assert.rejects(
     clientOf(guest).call(model, 'DeclareHsmMachine', declaration),
-    /Only a user of the account/,
+    /may belong to an external principal/,
   );
   await clientOf(shop.root).iam('PutUserPolicy', {
     UserName: 'administrator',

@@ -17,7 +17,7 @@ export function requireOwnCaller({ caller }: Pick<Call, 'caller'>, signInAccount
   const isSignedIn = session?.personVia === 'sign-in' && session.provider !== undefined;
   if (isSignedIn && account === signInAccount) return;
   throw accessDenied(
-    'This role session may belong to an external principal, so it cannot add or declare an HSM machine. ' +
+    'This session may belong to an external principal, so it cannot add or declare an HSM machine. ' +
       'Use the access key of an IAM user, or in the account that people sign in to, a profile from lockholm login.',
   );
 }
