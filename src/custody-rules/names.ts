@@ -104,6 +104,8 @@ export const XKS_PROVIDER = 'xks-provider';
 export const XKS_CAUSE = 'xks-use';
 /** The `cause` of an `unproven` fact about records that a restore lacks. */
 export const RESTORE_CAUSE = 'restore';
+/** The `cause` of an `unproven` fact about declarations that a restore may lack. It concerns every question. */
+export const UNCONFIRMED_CAUSE = 'unconfirmed';
 /** Returns the `party` fact for an external principal that is not declared. */
 export const externalParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;

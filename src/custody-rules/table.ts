@@ -15,6 +15,7 @@ import { findNeededParties, type NeededParties } from './evaluate/verdict.ts';
 import { type Evaluation, goal, materialsOf, type Solution, type Subject } from './evaluate-facts.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { createKeptSecretsCheck } from './kept-secrets.ts';
+import { UNCONFIRMED_CAUSE } from './names.ts';
 import type { Question } from './questions.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
@@ -58,12 +59,14 @@ function verdictsFrom(
   const isDestroyed = evaluation.materials.every((material) =>
     isDestroyedEverywhere(evaluation.world, material, all.has(has(material))),
   );
+  const isUnconfirmed = evaluation.world.each('unproven').some(({ cause }) => cause === UNCONFIRMED_CAUSE);
   return (actor, question) => {
     if (evaluation.materials.length === 0) return { answer: 'not known' };
     const needed = partiesNeededBy(evaluation, all, actor, question);
     const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
     // Question U is about using the key, and M is about obtaining its material.
     const isInDoubt = () =>
+      isUnconfirmed ||
       (question === 'U' && doubtAbout(evaluation.world, actor.parties) !== undefined) ||
       mayHaveKept(actor, question);
     if (needsHelp && isInDoubt()) return { answer: 'not known' };

@@ -146,8 +146,16 @@ test('no answer is "No" until the declarations that a restore may lack are confi
     assert.match(JSON.stringify(answer), /custody declare --confirm/);
     assert.doesNotMatch(JSON.stringify(answer), /backup delete|key rekey/);
   }
+  const material = async () => {
+    const [subject] = (await reporterOf(kms).about(key)).subjects;
+    return subject?.rows.filter(
+      ({ cells }) => cells.M.answer === 'nobody on record' || cells.M.answer === 'needs',
+    );
+  };
+  assert.deepEqual(await material(), []);
   await confirmDeclarations(kms).run({}, newCall({ commit: (change) => kms.rows.commit(change) }), null);
   assert.equal(await level(OTHER_ACCOUNT, key), 'no');
+  assert.ok((await material())?.length);
 });
 
 test('sessions and access keys from a gap in the journal can use later keys', async () => {

@@ -18,7 +18,7 @@ import { inThisProcess } from '../support/command-line.ts';
 const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
 
 async function recover(
-  state: 'recovery-mode' | 'restored' | 'serving',
+  state: 'recovery-mode' | 'restored' | 'without-backup' | 'promoted' | 'serving',
   problems: readonly string[],
   ...flags: string[]
 ) {
@@ -30,11 +30,22 @@ async function recover(
     CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [], LostEntries: [] },
     CreateCheckpoint: {},
     DescribeCustodians: { Custodians: 'null' },
-    GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })), Backup: {} },
+    GetStatus: {
+      Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })),
+      Backup: {
+        ...(state === 'restored' && { Repository: 'repo' }),
+        SuspendedAccounts: state === 'promoted' ? ['111122223333'] : [],
+      },
+      KeyStores: [],
+      HsmClusters: [],
+      Facts: [],
+    },
     ListLastCopies: {},
     DescribeRecovery: {
       'recovery-mode': { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} },
       restored: { Restore: { RestoredTo: 'noon', UpToDate: true }, Promotion: {} },
+      'without-backup': { Restore: { RestoredTo: 'noon' }, Promotion: {} },
+      promoted: { Restore: { RestoredTo: 'noon' } },
       serving: {},
     }[state],
   };
@@ -89,4 +100,17 @@ test('--yes alone does not claim a disputed bucket', async () => {
 test('a --yes for another decision does not promote a restored server', async () => {
   assert.deepEqual((await recover('restored', [], '--new-log')).changes, ['BeginNewLog']);
   assert.deepEqual((await recover('restored', [])).changes, ['PromoteServer']);
+});
+
+test('a server without its repository is not promoted', async () => {
+  const { stderr, changes } = await recover('without-backup', []);
+  assert.match(stderr, /Start it with --backup/);
+  assert.deepEqual(changes, []);
+});
+
+test('accounts that stayed suspended at the promotion are resumed only with --resume, and never by a request', async () => {
+  assert.deepEqual((await recover('promoted', [])).changes, []);
+  const request = ['--request', 'request.json', '--by', 'ana', '--reason', 'test'];
+  assert.deepEqual((await recover('promoted', [], '--resume', ...request)).changes, []);
+  assert.ok((await recover('promoted', [], '--resume')).changes.includes('ResumeAccount'));
 });

@@ -73,6 +73,9 @@ export const promoteServer = (parts: BackupParts) =>
           UpToDate
             ? 'Declare that the old server stopped at that time, and resume all accounts.'
             : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
+          ...(UpToDate || restore.newestPoint === null
+            ? []
+            : ['If it continues the repository of the old server, that server stops.']),
           ...(restore.predatesTheft ? ['Record again that the seal and the data were stolen.'] : []),
         ];
         return { effects, accounts: 'all', boundTo: [] };

@@ -288,7 +288,13 @@ async function examineLaterHistory({
     !isNewest &&
     !selection &&
     (isCopy || isBeforeTheft || point.isOnDemand || (await endsUnreadably(repository, point, plan)));
-  return { archives, settings, isBeforeTheft, isNewest, mayLackFacts: mayLackFacts === true };
+  return {
+    archives,
+    settings,
+    isBeforeTheft,
+    isNewest,
+    mayLackFacts: (options.hasSuccessor || mayLackFacts) === true,
+  };
 }
 
 /** Whether the repository's last state is damaged, or needs a later seal than `point`. */

@@ -40,6 +40,8 @@ export interface RestoreOptions {
    * rollback.
    */
   readonly isCopy?: boolean;
+  /** Set if a restored server has continued in another repository, which may have later declarations. */
+  readonly hasSuccessor?: boolean;
   /** Rejects if damage hides the newest recovery point, instead of restoring an earlier one. */
   readonly needsNewest?: boolean;
   /**

@@ -138,8 +138,10 @@ export async function restoreServer(
   // an attacker controlled.
   if (earlier !== undefined && draft.copy !== undefined && earlier.path !== draft.copy)
     throw hasDataRefusal(settings, '--from');
-  if (source === 'backup' && draft.copy === undefined)
-    await checkCurrentRepository(configured, given.backup !== undefined);
+  const { hasSuccessor } =
+    source === 'backup' && draft.copy === undefined
+      ? await checkCurrentRepository(configured, given.backup !== undefined)
+      : { hasSuccessor: false };
   await ruleOutAttacker(configured, options);
   const change = await chooseNewRepository(configured, options, earlier);
   const plan = change
@@ -162,7 +164,7 @@ export async function restoreServer(
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.former ?? plan.backup}.`);
   else if (source === 'backup')
-    await restoreData(plan, options, seal).catch((error: unknown) => {
+    await restoreData(plan, { ...options, hasSuccessor }, seal).catch((error: unknown) => {
       throw withSealAdvice(error, plan.recovery, plan.readable);
     });
   const pending = await readEarlierRestore(plan.settings.data);
@@ -237,7 +239,11 @@ const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean 
  */
 export async function restoreData(
   { readable, backup, copy, former, recovery }: RestorePlan,
-  { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
+  {
+    at,
+    isStolen = false,
+    hasSuccessor = false,
+  }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean; readonly hasSuccessor?: boolean },
   seal: SealCheck,
 ): Promise<number> {
   const { data, store, storePasswordFile } = readable;
@@ -254,6 +260,7 @@ export async function restoreData(
     repository,
     isCopy: copy !== undefined,
     isStolen,
+    hasSuccessor,
     knownTheft: findKnownTheft(recovery),
     data,
     at,

@@ -144,7 +144,7 @@ interface Successors {
 export async function checkCurrentRepository(
   { backup, readable, recovery }: RestorePlan,
   isNamed: boolean,
-): Promise<void> {
+): Promise<{ readonly hasSuccessor: boolean }> {
   const note = isNamed ? undefined : await readFileIfExists(join(recovery, FORMER_BACKUP));
   const [former, lastPoint] = note?.split('\n') ?? [];
   if (former && !(await hasRecoveryPoints(readable, backup)))
@@ -161,10 +161,11 @@ export async function checkCurrentRepository(
       `A server has kept writing to ${former} after a restore changed the recovery folder to ${backup}. Name the repository to restore with --backup.`,
     );
   const { newest } = await findSuccessors(readable, backup);
-  if (newest === backup) return;
+  if (newest === backup) return { hasSuccessor: false };
   const problem = `A restored server has continued in ${newest}, so ${backup} may have older data.`;
   if (!isNamed) throw refusal(`${problem} Name the repository to restore with --backup.`);
   printNotice(problem);
+  return { hasSuccessor: true };
 }
 
 /** Opens a repository in a folder, in a bucket, or in a copy of a bucket. `closing` gets its connection. */

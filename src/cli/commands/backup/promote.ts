@@ -10,8 +10,8 @@ import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { terminal } from '../../terminal/prompt.ts';
-import { awaitQuietRepository, resumeAccounts } from './promotion-steps.ts';
-import { findRemainingSteps } from './remaining-steps.ts';
+import { awaitQuietRepository, findResumable, resumeAccounts } from './promotion-steps.ts';
+import { findLastCopySteps, findRemainingSteps } from './remaining-steps.ts';
 
 export function registerPromote(backup: Command): void {
   const command = backup
@@ -41,7 +41,8 @@ export function registerPromote(backup: Command): void {
       const promoted = await promote();
       const isSuspect = promoted.MayBeCompromised || promoted.UnsecuredAccounts.length > 0;
       const mayResume = !upToDate && !isSuspect && (yes || (terminal.input.isTTY === true && !json));
-      if (mayResume) await resumeAccounts(data, false, yes, json ? printNotice : print);
+      if (mayResume)
+        await resumeAccounts(data, await findResumable(data), false, yes, json ? printNotice : print);
       // A repeated promotion returns the new state.
       await showPromoted(mayResume ? await promote() : promoted, data, json);
     },
@@ -64,7 +65,7 @@ export async function showPromoted(
         ? 'All accounts are resumed.'
         : `The accounts are resumed, except those that an operator has suspended: ${SuspendedByOperator.join(', ')}.`,
     );
-  const remaining = await findRemainingSteps(data);
+  const remaining = [...(await findLastCopySteps(data)), ...(await findRemainingSteps(data))];
   for (const { finding, remedy } of remaining) print(`${finding}\n${remedy}`.trimEnd());
   if (SuspendedAccounts.length === 0)
     print(`To finish the recovery, run: ${configuredCommandLine(data, 'recover')}`);

@@ -33,7 +33,7 @@ const isAsked = ({ yes }: StepOptions): boolean => !yes && terminal.input.isTTY 
  * Whether `--yes` resumes the accounts without `--resume`. After a rollback, or from an off-site copy, revoked
  * access is likely to come back.
  */
-export const isResumedByYes = ({ IsRollback, IsRecovery }: Restore): boolean => !IsRollback && !IsRecovery;
+const isResumedByYes = ({ IsRollback, IsRecovery }: Restore): boolean => !IsRollback && !IsRecovery;
 
 /** What happens to the accounts at the promotion. */
 type Outcome = 'up-to-date' | 'resume' | 'review';
@@ -55,13 +55,7 @@ export function promotionStep(data: string, { Restore, Promotion }: Recovery, re
     finding: `The server now has the state of ${restoredTimeText(Restore)}, and its accounts are still suspended.`,
     remedy: `Promoting it makes it the real server${stops}. Do not promote a rehearsal.\n${effects[proposed]}`,
     async run(options) {
-      if (Promotion.Obstacle !== undefined) throw new Failure(Promotion.Obstacle);
-      const target = await findStepsTarget(data);
-      const { Backup } = await callOperator(data, 'GetStatus', {});
-      if (Backup.Drill && target.hasCustodians && options.request === undefined)
-        throw new Failure(
-          `One operator cannot do this alone. To ask the custodians, run: ${configuredCommandLine(data, 'recover')}${requestFlags(target, 'promote', 'Restore from the backup')}`,
-        );
+      await requirePromotable(data, { Restore, Promotion }, options);
       const outcome = isAsked(options) ? await askForOutcome(data, Restore, Promotion) : proposed;
       await awaitQuietRepository(data);
       const input = { UpToDate: outcome === 'up-to-date' };
@@ -71,11 +65,33 @@ export function promotionStep(data: string, { Restore, Promotion }: Recovery, re
         `The server is promoted${SuspendedAccounts.length === 0 ? ', and its accounts are resumed' : ''}.`,
       );
       printNotice(await describeNewLog(data));
-      if (outcome === 'resume') await resumeAccounts(data, false, true);
+      if (outcome === 'resume') {
+        const accounts = await findResumable(data);
+        await resumeAccounts(data, resumes ? accounts : await ofThisRestore(data, accounts), false, true);
+      }
       if (outcome === 'review') await showPreviews(data, await findResumable(data));
       return true;
     },
   };
+}
+
+/** Rejects with Failure if the promotion cannot succeed, so that no question is asked in vain. */
+async function requirePromotable(
+  data: string,
+  { Restore, Promotion }: Recovery,
+  options: StepOptions,
+): Promise<void> {
+  if (Promotion.Obstacle !== undefined) throw new Failure(Promotion.Obstacle);
+  const target = await findStepsTarget(data);
+  const { Backup } = await callOperator(data, 'GetStatus', {});
+  if (Backup.Repository === undefined && !Restore.IsRollback && !Restore.IsRecovery)
+    throw new Failure(
+      'This server has no backup, and could not stop the old server. Start it with --backup set to the repository that it was restored from.',
+    );
+  if (Backup.Drill && target.hasCustodians && options.request === undefined)
+    throw new Failure(
+      `One operator cannot do this alone. To ask the custodians, run: ${configuredCommandLine(data, 'recover')}${requestFlags(target, 'promote', 'Restore from the backup')}`,
+    );
 }
 
 /** Asks the one question of a recovery. Rejects with Failure if the operator only presses Enter. */
@@ -142,6 +158,14 @@ export async function findResumable(data: string): Promise<readonly string[]> {
   return Backup.SuspendedAccounts.filter((id) => !unsecured.has(id));
 }
 
+/** Leaves out the accounts that an earlier restore has left suspended, which the question did not cover. */
+async function ofThisRestore(data: string, accounts: readonly string[]): Promise<readonly string[]> {
+  const previews = await Array.fromAsync(accounts, (AccountId) =>
+    callOperator(data, 'ResumeAccount', { AccountId, DryRun: true }),
+  );
+  return previews.flatMap(({ AccountId, SuspendedEarlier }) => (SuspendedEarlier ? [] : AccountId));
+}
+
 /** The step for a server that is promoted already. */
 export const resumptionStep = (data: string, { UpToDate }: Restore, accounts: readonly string[]): Step => ({
   isInteractive: true,
@@ -149,7 +173,7 @@ export const resumptionStep = (data: string, { UpToDate }: Restore, accounts: re
   remedy:
     'Resuming them makes their access keys work again, with any access that was revoked after the restored time.',
   async run(options) {
-    await resumeAccounts(data, UpToDate, !isAsked(options));
+    await resumeAccounts(data, accounts, UpToDate, options.yes === true);
     return true;
   },
 });
@@ -167,11 +191,11 @@ async function showPreviews(data: string, accounts: readonly string[], show = pr
  */
 export async function resumeAccounts(
   data: string,
+  accounts: readonly string[],
   UpToDate: boolean,
   isConfirmed: boolean,
   show = printNotice,
 ): Promise<void> {
-  const accounts = await findResumable(data);
   if (accounts.length === 0) return;
   await showPreviews(data, accounts, show);
   if (!isConfirmed) {

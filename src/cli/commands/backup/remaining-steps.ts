@@ -35,19 +35,24 @@ export interface RemainingStep extends ManualStep {
 export async function findRemainingSteps(data: string): Promise<readonly RemainingStep[]> {
   const status = await callOperator(data, 'GetStatus', {});
   const target = await findStepsTarget(data);
-  const { Advice } = await callOperator(data, 'ListLastCopies', {});
-  const lastCopies = Advice === undefined ? [] : [manualStep(printable(Advice))];
   // Nothing else can be done before the rotation, because the stolen seal could decrypt a new access key.
   if (status.Theft !== undefined && status.Theft.Rotated === undefined)
-    return [...lastCopies, await stolenSealStep(status, target)];
+    return [await stolenSealStep(status, target)];
   const { Restore } = await callOperator(data, 'DescribeRecovery', {});
   return [
-    ...lastCopies,
     ...accountSteps(status, target),
     ...keyStoreSteps(status),
     ...(await offSiteSteps(status)),
     ...(Restore?.MayLackFacts ? [declarationsStep(data)] : []),
   ];
+}
+
+export async function findLastCopySteps(data: string): Promise<readonly RemainingStep[]> {
+  const { Advice, IsIncomplete } = await callOperator(data, 'ListLastCopies', {});
+  if (Advice !== undefined) return [manualStep(printable(Advice))];
+  const unknown =
+    'The server has not copied all its data to its repository yet, so it cannot tell whether a last copy is left behind. Keep the former repository.';
+  return IsIncomplete ? [manualStep(unknown)] : [];
 }
 
 /** Waits briefly for the key stores that need nobody to unlock them. */

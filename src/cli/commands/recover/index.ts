@@ -18,7 +18,12 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { terminal } from '../../terminal/prompt.ts';
 import { addBucketOptions, addSealOptions, type BackupSettings, givenShares } from '../backup/bucket.ts';
 import type { RunDrill } from '../backup/drill.ts';
-import { awaitAutomaticUnlock, findRemainingSteps, type RemainingStep } from '../backup/remaining-steps.ts';
+import {
+  awaitAutomaticUnlock,
+  findLastCopySteps,
+  findRemainingSteps,
+  type RemainingStep,
+} from '../backup/remaining-steps.ts';
 import { findDrillStep } from './drill.ts';
 import { findRecoveryModeStep } from './recovery-mode.ts';
 import { addDecisionOptions, findSteps } from './steps.ts';
@@ -31,7 +36,7 @@ function defineCommand(program: Command, settings: BackupSettings) {
     )
     .option(
       '--yes',
-      'apply the proposed steps; without this option, they are only shown, or asked about on a terminal',
+      'apply the proposed steps; without this option, they are only shown, or asked about on a terminal, where the restore drill starts without a question',
     )
     .addHelpText('after', '\nExit code 3: a step is left for you to take.');
   const withOwn = withRequestOptions(addDecisionOptions(command))
@@ -79,7 +84,10 @@ export function registerRecover(program: Command, settings: BackupSettings, runD
     const remaining = await findRemainingSteps(data);
     for (const step of remaining) showStep(step, options);
     if (drill !== undefined && options.request === undefined) await apply([drill]);
-    showResult(done, remaining, options);
+    // The server looks for last copies while it fills a new repository, so ask as late as possible.
+    const lastCopies = await findLastCopySteps(data);
+    for (const step of lastCopies) showStep(step, options);
+    showResult(done, [...remaining, ...lastCopies], options);
   });
 }
 

@@ -16,13 +16,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { terminal } from '../../terminal/prompt.ts';
-import {
-  describeNewLog,
-  findResumable,
-  isResumedByYes,
-  promotionStep,
-  resumptionStep,
-} from '../backup/promotion-steps.ts';
+import { describeNewLog, findResumable, promotionStep, resumptionStep } from '../backup/promotion-steps.ts';
 import { findRowStep, RESTART } from './rows.ts';
 import { findVolumeStep } from './volumes.ts';
 
@@ -153,7 +147,8 @@ async function findRestoreStep(data: string, decided: Decisions): Promise<readon
   const { resume = false, yes } = decided;
   if (Promotion !== undefined) return [promotionStep(data, { Restore, Promotion }, resume)];
   const accounts = await findResumable(data);
-  const isProposed = resume || isResumedByYes(Restore) || (!yes && terminal.input.isTTY);
+  // The operator may have chosen to keep them suspended, so `--yes` alone does not resume them.
+  const isProposed = decided.request === undefined && (resume || (!yes && terminal.input.isTTY));
   return accounts.length > 0 && isProposed ? [resumptionStep(data, Restore, accounts)] : [];
 }
 

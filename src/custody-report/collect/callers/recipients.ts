@@ -7,7 +7,14 @@
 
 import { toIsoTime } from '@lockholm/custody-rules/basis';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '@lockholm/custody-rules/doubts';
-import { ANYBODY, RESTORE_CAUSE, sseS3Name, XKS_CAUSE, XKS_PROVIDER } from '@lockholm/custody-rules/names';
+import {
+  ANYBODY,
+  RESTORE_CAUSE,
+  sseS3Name,
+  UNCONFIRMED_CAUSE,
+  XKS_CAUSE,
+  XKS_PROVIDER,
+} from '@lockholm/custody-rules/names';
 import type { People } from '@lockholm/custody-rules/people';
 import { UNKNOWN_POOL } from '@lockholm/ebs';
 import type { Delivery } from '@lockholm/platform/audit/views/deliveries';
@@ -107,7 +114,7 @@ function unconfirmedFacts({ unconfirmedSince, sources }: RecipientParts): readon
       origin: ANYBODY,
       because: `may have access that was declared after ${toIsoTime(unconfirmedSince)}, which the restored backup lacks`,
       settle: `${sources.viewer ? 'Have the operator repeat' : 'Repeat'} any later declarations, and then run lockholm custody declare --confirm.`,
-      cause: RESTORE_CAUSE,
+      cause: UNCONFIRMED_CAUSE,
     },
   ];
 }

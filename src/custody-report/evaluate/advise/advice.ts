@@ -18,7 +18,7 @@ import type { OptionId } from '@lockholm/base/aws/shapes/lockholm';
 import type { Evaluation } from '@lockholm/custody-rules/evaluate-facts';
 import type { Fact } from '@lockholm/custody-rules/facts';
 import { compareLevels, isSafe, isYes, type Level } from '@lockholm/custody-rules/levels';
-import { RESTORE_CAUSE, XKS_CAUSE } from '@lockholm/custody-rules/names';
+import { RESTORE_CAUSE, UNCONFIRMED_CAUSE, XKS_CAUSE } from '@lockholm/custody-rules/names';
 import { joinWords } from '@lockholm/custody-rules/party-names';
 import type { RemovedPermits } from '../../collect/access.ts';
 import { isPresent } from '../../collect/subjects.ts';
@@ -126,7 +126,8 @@ async function isOnlyFromRestore(
   { level, collected }: AdviceRequest,
   simulator: Simulator,
 ): Promise<boolean> {
-  const isOfRestore = (fact: Fact) => fact.fact === 'unproven' && fact.cause === RESTORE_CAUSE;
+  const isOfRestore = (fact: Fact) =>
+    fact.fact === 'unproven' && (fact.cause === RESTORE_CAUSE || fact.cause === UNCONFIRMED_CAUSE);
   if (level !== 'not-known' || !collected.facts.facts.some(isOfRestore)) return false;
   const changeFacts = (facts: readonly Fact[]) => facts.filter((fact) => !isOfRestore(fact));
   return isSafe((await simulator.standingAfter([{ what: '', impact: [], steps: [], changeFacts }])).level);
