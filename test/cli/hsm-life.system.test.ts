@@ -75,7 +75,10 @@ test('auto-unlock activation must be requested explicitly, and the mode is shown
     assert.ok(!existsSync(commands.path('code.txt')), 'no empty file is left');
     const done = await commands.run([...given, '--automatic-unlock']);
     assert.equal(done.code, 0, done.stderr);
-    assert.match(done.stdout, /It uses automatic unlock\. .*the server’s operator can decrypt/);
+    assert.match(
+      done.stdout,
+      /It uses automatic unlock\. .*anyone who has the seal of their machine can decrypt/,
+    );
   } finally {
     await other.remove();
   }

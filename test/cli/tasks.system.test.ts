@@ -122,7 +122,7 @@ test('the commands that are printed for an object with a hostile name run as pri
   const advice = await run(`${hint?.replace('ask provider', 'ask root-attacker')} --steps`, 3);
   const moved = await follow(advice, /lockholm key rekey .*/);
   assert.match(moved, /: 1\. Already under the newest material: 0/);
-  await follow(moved, /lockholm custody report .*/);
+  await run(`${/lockholm custody ask .*/.exec(moved)?.[0] ?? assert.fail(moved)} || [ $? = 3 ]`);
 });
 
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {

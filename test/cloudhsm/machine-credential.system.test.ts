@@ -161,6 +161,12 @@ test('a reported address must be allowed, and the declaration does not follow it
   );
 });
 
+test('the credential of a suspended account is refused', async () => {
+  const { Credential: ofTenant } = await add(tenantRoot);
+  await callOperator(data, 'SuspendAccount', { AccountId: tenant.AccountId });
+  assert.match(JSON.stringify(await asMachine(ofTenant, 'ReportHsmMachine')), /AccessDenied.*suspended/);
+});
+
 test('offboarding its creator lists the credential, which works until it is replaced', async () => {
   const [{ Id }] = JSON.parse(await call(undefined, 'lockholm:ListPeople')).People;
   const { Permissions } = JSON.parse(await call(undefined, 'lockholm:RemovePerson', { Id }));

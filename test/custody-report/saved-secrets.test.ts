@@ -124,7 +124,7 @@ test('a former administrator of the server may have kept the secrets', async () 
     }));
   await put(FIRST, { server: 1, elsewhere: 2 });
   assert.equal((await reporter({ declarations }).ask('eve', FIRST)).level, 'not-known');
-  assert.equal(await materialAnswer('eve', { declarations }), 'not-known');
+  assert.equal(await materialAnswer('eve', { declarations }), 'not known');
   await put(FIRST, { elsewhere: 2 });
   assert.equal(await materialAnswer('eve', { declarations }), 'needs');
 });

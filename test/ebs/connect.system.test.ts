@@ -13,6 +13,7 @@ import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain } from '../support/environment.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { be, NbdClient, optionBytes, READ, requestBytes, WRITE } from '../support/nbd-client.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { waitFor } from '../support/polling.ts';
@@ -22,7 +23,8 @@ import { clientEnvironment } from '../system/clients/environment.ts';
 import { startVolumeSite } from './direct/site.ts';
 
 await requirePrograms('python-clients', 'bash', 'openssl', 'qemu-img', 'nbdcopy', 'fio', 'e2fsck');
-const site = await startVolumeSite();
+// The command keeps its first endpoint, so the server must return at the same address.
+const site = await startVolumeSite([`--listen=${await freeAddress()}`]);
 after(() => site[Symbol.asyncDispose]());
 const MIB = 2 ** 20;
 const env = () => ({ ...clientEnvironment(site.server()), HOME: site.path('home') });

@@ -45,6 +45,8 @@ allowOnDemandBackups();
 /** The operations that are not tried with a user without policies, and why. */
 const NOT_REFUSED: Readonly<Record<string, string>> = {
   'lockholm:EndConsoleSession': 'no policy may keep a session alive',
+  'lockholm:ReportHsmMachine':
+    'it accepts no signature; test/cloudhsm/machine-credential.system.test.ts calls it',
   'sts:GetCallerIdentity': 'AWS requires no permission',
   'sts:GetSessionToken': 'AWS requires no permission, and the session has only that of the user',
   'sts:AssumeRoleWithWebIdentity': 'the caller is the bearer of a token, not a user',
@@ -320,7 +322,9 @@ test(
       for (const { name } of operations.filter(
         ({ name }) => service !== 's3' || !(`s3:${name}` in NOT_REFUSED),
       ))
-        for (const { send } of name === 'AssumeRoleWithWebIdentity' ? [] : requestsOf(service, name)) {
+        for (const { send } of ['AssumeRoleWithWebIdentity', 'ReportHsmMachine'].includes(name)
+          ? []
+          : requestsOf(service, name)) {
           const { status, text } = await send({});
           assert.ok(text === '' ? status === 403 : text.includes('suspended'), `${name}: ${status} ${text}`);
         }

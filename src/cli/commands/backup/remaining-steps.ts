@@ -25,6 +25,8 @@ import { describeUnfinishedRestore } from '../../restore/stolen-progress.ts';
 
 /** How long HSMs that unlock automatically get to start. */
 const HSM_START_MS = 20_000;
+/** How long the server gets to examine its data. It looks every five seconds. */
+const SEARCH_MS = 30_000;
 const POLL_MS = 500;
 
 export interface RemainingStep extends ManualStep {
@@ -45,6 +47,14 @@ export async function findRemainingSteps(data: string): Promise<readonly Remaini
     ...(await offSiteSteps(status)),
     ...(Restore?.MayLackFacts ? [declarationsStep(data)] : []),
   ];
+}
+
+/** Waits briefly until the server can tell whether a last copy is left behind. */
+export async function awaitLastCopySearch(data: string): Promise<void> {
+  for (const end = performance.now() + SEARCH_MS; performance.now() < end; await delay(POLL_MS)) {
+    const { Advice, IsIncomplete } = await callOperator(data, 'ListLastCopies', {});
+    if (Advice !== undefined || !IsIncomplete) return;
+  }
 }
 
 export async function findLastCopySteps(data: string): Promise<readonly RemainingStep[]> {

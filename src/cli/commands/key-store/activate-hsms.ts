@@ -2,6 +2,7 @@
  * Makes every HSM of a cluster active. It unlocks the HSMs that are locked or restored, and approves the new
  * HSMs that are waiting to join.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
 import type { TcpAddress } from '@lockholm/base/net/address';
@@ -155,11 +156,22 @@ async function connectUnverified(address: TcpAddress): Promise<HsmConnection> {
   return HsmConnection.connect({ address, trust: { identity } });
 }
 
+/** How long a failed connection is retried. An HSM that joins its cluster changes its certificate. */
+const SETTLING_MS = 3000;
+const RETRY_MS = 250;
+
 /**
  * Returns the state of the HSM at an address, or the connection's error. The state is unauthenticated,
  * and only selects the next step, which authenticates the HSM.
  */
 async function stateAt(address: TcpAddress): Promise<HsmState | HsmError | undefined> {
+  for (const end = performance.now() + SETTLING_MS; ; await delay(RETRY_MS)) {
+    const state = await askForState(address);
+    if (!(state instanceof HsmError) || performance.now() >= end) return state;
+  }
+}
+
+async function askForState(address: TcpAddress): Promise<HsmState | HsmError | undefined> {
   try {
     const connection = await connectUnverified(address);
     return hsmStates[(await connection.call('info', {}).finally(() => connection.close())).state];

@@ -20,6 +20,7 @@ import { addBucketOptions, addSealOptions, type BackupSettings, givenShares } fr
 import type { RunDrill } from '../backup/drill.ts';
 import {
   awaitAutomaticUnlock,
+  awaitLastCopySearch,
   findLastCopySteps,
   findRemainingSteps,
   type RemainingStep,
@@ -85,6 +86,7 @@ export function registerRecover(program: Command, settings: BackupSettings, runD
     for (const step of remaining) showStep(step, options);
     if (drill !== undefined && options.request === undefined) await apply([drill]);
     // The server looks for last copies while it fills a new repository, so ask as late as possible.
+    await awaitLastCopySearch(data);
     const lastCopies = await findLastCopySteps(data);
     for (const step of lastCopies) showStep(step, options);
     showResult(done, [...remaining, ...lastCopies], options);
