@@ -348,7 +348,7 @@ test('a restore from a former repository says where its calls end, and keeps the
     await run(`${promotionIn(restored)} --yes`, 3),
     /are undone.*repository ends at \S+, so any calls after that are UNKNOWN/s,
   );
-  assert.match(await run('lockholm recover --yes', 3), /custody declare --confirm/);
+  assert.match(await run('lockholm recover --resume --yes', 3), /custody declare --confirm/);
   assert.match(await run('lockholm backup list'), /file "repositories"/);
 });
 

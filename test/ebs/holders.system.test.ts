@@ -182,7 +182,8 @@ describe('a change of access', { concurrency: true }, () => {
     await iam('DeleteAccessKey', { AccessKeyId: keyIdOf(root ?? {}) });
     await Promise.all([stops(old), stops(oldRoot)]);
     assert.ok((await opens(current)) && (await opens(currentRoot)));
-    await listsAsWaiting(volume, ['user/rotating', 'root']);
+    const holders = ['user/rotating', 'root'];
+    await listsAsWaiting(volume, holders, holders);
     assert.deepEqual(await connection(volume, second, old.identity), current);
     assert.ok(!(await isRevoked(volume, oldRoot)) && !(await opens(old)));
 
