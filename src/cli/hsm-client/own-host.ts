@@ -49,15 +49,15 @@ export async function locateHsms(
 
 /** Also replaces the address in the HSM's message, which may suggest a command with `--hsm`. */
 function withLocalHost(hsm: cloudhsm.Hsm, host: string): LocatedHsm {
-  const reported = parseAddress(hsm.EniIp ?? '');
-  const StateMessage = hsm.StateMessage?.replaceAll(
-    `--hsm ${addressText(reported)}`,
-    `--hsm ${addressText({ ...reported, host })}`,
-  );
+  const StateMessage = hsm.StateMessage && withHsmsAt(hsm.StateMessage, host);
   return { ...hsm, LocalHost: host, ...(StateMessage !== undefined && { StateMessage }) };
 }
 
-async function findRunningHost(data: string): Promise<{ id: string; address: string } | undefined> {
+/** Makes the commands in a message about one of this machine's HSMs connect to `host`. */
+export const withHsmsAt = (message: string, host: string): string =>
+  message.replaceAll(/(?<=--hsm )\S+:(\d+)/g, (_, port) => addressText({ host, port: Number(port) }));
+
+export async function findRunningHost(data: string): Promise<{ id: string; address: string } | undefined> {
   const id = await readFileIfExists(join(data, HSM_HOST.mark)).catch(() => undefined);
   if (id === undefined) return undefined;
   try {

@@ -193,23 +193,18 @@ test('the office keeps no credential but the host’s, which only reports', asyn
   assert.equal(accepted, `${metadata.targetPrefix}.ReportHsmMachine\n`);
 });
 
-/** Gives a command the server's clock, at which the server's renewed certificate is valid. */
-const SHIFTED = { env: { NODE_OPTIONS: '--require /usr/lib/clock.cjs' } };
-
 /** Restarts the server with its clock set to this time, in milliseconds since the epoch. */
 async function restartServerAt(time: number): Promise<void> {
   const script = join(network.folder, 'clock.cjs');
   shiftedClock(script, time - Date.now());
   await server.run('cat > /usr/lib/clock.cjs', { input: readFileSync(script, 'utf8') });
-  // After a jump of the clock, the server prunes nothing until the operator confirms the time. The second
-  // restart saves the wait for its next attempt.
-  await server.run(
-    `mkdir -p /etc/systemd/system/lockholm.service.d
-    printf '%s\\n' '[Service]' "Environment='NODE_OPTIONS=$NODE_OPTIONS'" > /etc/systemd/system/lockholm.service.d/clock.conf
-    systemctl daemon-reload; systemctl restart lockholm; lockholm admin wait
-    lockholm admin clock acknowledge --yes; systemctl restart lockholm; lockholm admin wait`,
-    SHIFTED,
-  );
+  await server.run(`mkdir -p /etc/systemd/system/lockholm.service.d
+    printf '%s\\n' '[Service]' 'Environment="NODE_OPTIONS=--require /usr/lib/clock.cjs"' > /etc/systemd/system/lockholm.service.d/clock.conf
+    systemctl daemon-reload; systemctl restart lockholm`);
+  // After a jump of the clock, the server prunes nothing until the operator confirms the time. Another start
+  // saves the wait for its next attempt. `admin wait` would refuse the certificate, which is from the future.
+  await server.waitFor('lockholm admin clock acknowledge --yes');
+  await server.run('systemctl restart lockholm');
 }
 
 test('on the date that key rekey printed, the answer for the bucket is No', async () => {
@@ -223,6 +218,5 @@ test('on the date that key rekey printed, the answer for the bucket is No', asyn
   await restartServerAt(Date.parse(date));
   await server.waitFor(
     '{ lockholm custody ask provider s3://payroll --question material || true; } | grep "material: No,"',
-    SHIFTED,
   );
 });

@@ -13,7 +13,7 @@ import {
   openHostClient,
 } from '../../enrollment/host-credential.ts';
 import { declareOwnMachine } from '../../enrollment/tenant-host.ts';
-import { isSameMachine } from '../../hsm-client/own-host.ts';
+import { findRunningHost, isSameMachine, withHsmsAt } from '../../hsm-client/own-host.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, type Finding, fault, note, passUnless, problem } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
@@ -36,6 +36,8 @@ export const checkAccount: Check = async (doctorContext) => {
     if (own === undefined) return fault('The account lacks this machine.', init);
     if (own.MarkedLost !== undefined)
       return fault('This machine was marked as lost, and the server refuses it.', list);
+    // Behind NAT, this machine may be unable to reach the address that the server uses.
+    const address = (await findRunningHost(data))?.address ?? own.Address;
     return passUnless(
       !own.Connected && fault(own.Problem ?? 'The server is not connected.', init),
       host === undefined
@@ -53,7 +55,7 @@ export const checkAccount: Check = async (doctorContext) => {
           'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own, and stands on your own premises:',
           declareOwnMachine(own.MachineId, profile),
         ),
-      ...(own.Clusters ?? []).flatMap((cluster) => checkCluster(cluster, own.Connected, profile)),
+      ...(own.Clusters ?? []).flatMap((cluster) => checkCluster(cluster, own.Connected, address, profile)),
     );
   } catch (error) {
     return isEndedCredential(error) ? fault(ENDED_CREDENTIAL, init) : fault(messageOf(error), list);
@@ -85,15 +87,17 @@ async function findAccessKey(data: string, profile: string | undefined): Promise
 function checkCluster(
   { ClusterId, Region: region, SecretsProblem, HsmProblem }: model.MachineCluster,
   isConnected: boolean,
+  address: string,
   profile: string | undefined,
 ): readonly Finding[] {
   const record = withTarget(secretsTagCommand(ClusterId, 'elsewhere', region), { profile });
   const findings = SecretsProblem === undefined ? [] : [fault(SecretsProblem, record)];
   if (HsmProblem === undefined || !isConnected) return findings;
-  const { Message, IsReverted, IsOutage } = HsmProblem;
+  const { IsReverted, IsOutage } = HsmProblem;
+  const message = withHsmsAt(HsmProblem.Message, address);
   const command = commandLine({ profile, region }, 'key-store', IsReverted ? 'restore' : 'unlock', ClusterId);
   return [
     ...findings,
-    IsReverted || IsOutage ? problem(Message, command, ClusterId) : note(Message, command),
+    IsReverted || IsOutage ? problem(message, command, ClusterId) : note(message, command),
   ];
 }
