@@ -219,10 +219,11 @@ async function unlockHsm(
 async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: HsmActivation): Promise<void> {
   const [hsmId = '', address] = [hsm.HsmId, trustedAddress(hsm, hsmsOn)];
   showStep(`Approving ${hsmId} at ${addressText(address)}`);
-  const candidate = await findCandidate({ address }, hsmId);
   await asAdmin(async ({ connection }) => {
     const { members } = await connection.call('listMembers', {});
-    if (!members.some((member) => member.hsmId === hsmId))
-      await connection.call('approveMember', { hsmId, identity: requireJoining(candidate) });
+    // An approved HSM may be changing its certificate right now, so it is not contacted.
+    if (members.some((member) => member.hsmId === hsmId)) return;
+    const identity = requireJoining(await findCandidate({ address }, hsmId));
+    await connection.call('approveMember', { hsmId, identity });
   });
 }
