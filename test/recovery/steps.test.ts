@@ -18,7 +18,7 @@ import { inThisProcess } from '../support/command-line.ts';
 const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
 
 async function recover(
-  state: 'recovery-mode' | 'restored' | 'without-backup' | 'promoted' | 'serving',
+  state: 'recovery-mode' | 'restored' | 'restored-again' | 'without-backup' | 'promoted' | 'serving',
   problems: readonly string[],
   ...flags: string[]
 ) {
@@ -33,8 +33,8 @@ async function recover(
     GetStatus: {
       Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })),
       Backup: {
-        ...(state === 'restored' && { Repository: 'repo' }),
-        SuspendedAccounts: state === 'promoted' ? ['111122223333'] : [],
+        ...(state.startsWith('restored') && { Repository: 'repo' }),
+        SuspendedAccounts: state === 'promoted' || state === 'restored-again' ? ['111122223333'] : [],
       },
       KeyStores: [],
       HsmClusters: [],
@@ -44,6 +44,7 @@ async function recover(
     DescribeRecovery: {
       'recovery-mode': { Restore: { RestoredTo: 'noon', UpToDate: true, IsRecovery: true }, Promotion: {} },
       restored: { Restore: { RestoredTo: 'noon', UpToDate: true }, Promotion: {} },
+      'restored-again': { Restore: { RestoredTo: 'noon' }, Promotion: {} },
       'without-backup': { Restore: { RestoredTo: 'noon' }, Promotion: {} },
       promoted: { Restore: { RestoredTo: 'noon' } },
       serving: {},
@@ -60,7 +61,14 @@ async function recover(
     else
       response.end(
         JSON.stringify(
-          answers[name] ?? { SuspendedAccounts: [], SuspendedByOperator: [], UnsecuredAccounts: [] },
+          answers[name] ?? {
+            AccountId: '111122223333',
+            SuspendedEarlier: true,
+            Overdue: [],
+            SuspendedAccounts: [],
+            SuspendedByOperator: [],
+            UnsecuredAccounts: [],
+          },
         ),
       );
   });
@@ -113,4 +121,11 @@ test('accounts that stayed suspended at the promotion are resumed only with --re
   const request = ['--request', 'request.json', '--by', 'ana', '--reason', 'test'];
   assert.deepEqual((await recover('promoted', [], '--resume', ...request)).changes, []);
   assert.ok((await recover('promoted', [], '--resume')).changes.includes('ResumeAccount'));
+});
+
+test('a promotion resumes an account that an earlier restore has left suspended only with --resume', async () => {
+  // The one call of ResumeAccount is a dry run.
+  assert.deepEqual((await recover('restored-again', [])).changes, ['PromoteServer', 'ResumeAccount']);
+  const { stderr } = await recover('restored-again', [], '--resume');
+  assert.match(stderr, /Account 111122223333 is resumed/);
 });
