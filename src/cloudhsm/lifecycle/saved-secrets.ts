@@ -46,7 +46,7 @@ export function recordSecretsTag(
   return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetHolder(cluster)) };
 }
 
-/** What the clusters of a family have recorded about the secrets that they share. */
+/** The combined record of the secrets that the clusters of a family share. */
 export interface SharedSecrets {
   readonly secretsOn: SecretsHistory;
   /** The tenant's machines whose HSMs or backups the secrets open. */

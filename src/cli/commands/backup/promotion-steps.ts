@@ -35,7 +35,7 @@ const isAsked = ({ yes }: StepOptions): boolean => !yes && terminal.input.isTTY 
  */
 const isResumedByYes = ({ IsRollback, IsRecovery }: Restore): boolean => !IsRollback && !IsRecovery;
 
-/** What happens to the accounts at the promotion. */
+/** The effect of the promotion on the accounts. */
 type Outcome = 'up-to-date' | 'resume' | 'review';
 
 /** `resumes` is the value of `--resume`. */

@@ -38,7 +38,7 @@ const defineCommand = (volume: Command) =>
 
 type Options = OptionsOf<typeof defineCommand, keyof LinkOptions>;
 
-/** What the user learns once the socket is ready. */
+/** The details that are printed once the socket is ready. */
 interface Started {
   /** When the disk pauses, in milliseconds since the epoch, if the profile cannot renew its session. */
   readonly pausesAt?: number | undefined;

@@ -58,7 +58,7 @@ export class FollowedProfile {
 
   /** Returns the profile with its present credentials. Rejects if it has none. */
   async reload(): Promise<Profile> {
-    // What a `credential_process` prints without an expiration would otherwise be cached forever.
+    // Credentials from a `credential_process` would be cached forever if they have no expiration.
     const isOutdated =
       this.#first.source?.kind === 'process' &&
       (this.#last.sessionToken === undefined || isExpiring(this.#last));

@@ -101,7 +101,7 @@ export async function restoreStolenServer(
   const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
   const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
   await saveProgress(plan.layout, progress);
-  // Of a compromised server's saved settings, this takes only longer retention periods.
+  // This takes only longer retention periods from the saved settings of a compromised server.
   const chosen =
     existsSync(plan.layout.settings) && earlier ? plan : await chooseSavedSettings(plan, options.findShares);
   // Skip the step that sets the data's owner if the server has already started. It owns its files by then,

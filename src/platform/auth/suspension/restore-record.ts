@@ -5,7 +5,7 @@ import { joinChanges, settingTable } from '../../database/table.ts';
 import { type Account, accountTable } from '../accounts.ts';
 import { findUnsecuredAccounts } from '../theft.ts';
 
-/** What a restore knows about itself before the server's first start. */
+/** The facts about a restore that are known before the server's first start. */
 export interface RestoreOrigin {
   /** Unique for this restore. */
   readonly id: string;
