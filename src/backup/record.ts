@@ -10,6 +10,7 @@ import { retryConflicts } from '@lockholm/platform/database/conflict';
 import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { defineTable } from '@lockholm/platform/database/table';
+import type { PointRange } from './repository/histories.ts';
 import type { RecoveryPoint } from './repository/recovery-point.ts';
 
 /**
@@ -55,8 +56,10 @@ export interface BackupRecord {
    * writes.
    */
   readonly timeline?: Readonly<{ id: string; from: number }>;
-  /** Set if the server has written to another repository since. */
+  /** Set if the server has written to another repository since, or has abandoned this history. */
   readonly isLeft?: true;
+  /** Set if the backup is an abandoned history: the repository that has it, and its recovery points. */
+  readonly abandoned?: PointRange & { readonly repository: string };
   /** Set once its HSM images have rows (last-copies/records.ts). Release 0.9.0 wrote none. */
   readonly hasImageRows?: true;
   /**

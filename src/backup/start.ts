@@ -43,6 +43,7 @@ import { imageRepository } from './image-repository.ts';
 import { describeRotationLoss, LastCopies } from './last-copies/list.ts';
 import type { WatchedBackup } from './problems.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
+import { Succession } from './restore/succession.ts';
 import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { runHandOvers } from './stop/run-hand-overs.ts';
@@ -57,6 +58,7 @@ import { OnDemandBackups } from './write/on-demand-backups.ts';
 import type { SessionParts } from './write/rollback-check.ts';
 import { requireCurrentHead, requireOwnRepository } from './write/rollback-check.ts';
 import type { BackupSource } from './write/source.ts';
+import { isAbandonedBy } from './write/source.ts';
 
 /** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */
 const RECENT_MS = 150_000;
@@ -192,6 +194,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     rows,
     path,
     continuous,
+    succession: new Succession(continuous, source),
     onDemand,
     volumeHost,
     captures: source.captures,
@@ -208,6 +211,8 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
       openBackupCopies({
         open: inOwnProcess(place),
         authenticator: source.authenticator,
+        // The refused rows of a database that `lockholm recover` has kept are searched by their hashes.
+        isAbandoned: (head) => isAbandonedBy(source, head) && !source.lastRestore?.()?.isRecovery,
         backup: continuous,
         requireOwn: (repository) => requireOwnRepository(repository, source, continuous.state.id),
         scratch: data,
@@ -300,6 +305,7 @@ function openSource(
     lockholm: lockholmVersion(),
     passwordChanges: () => commits.passwordChanges,
     timeline: () => suspension.restore?.value.id ?? '',
+    lastRestore: () => suspension.restore?.value,
     hasRefusedRows: () => apiProcess.freshRows.refused.size > 0,
     compareRows: () => apiProcess.freshRows.compare(),
     report,
@@ -334,9 +340,7 @@ function writerParts(
     isClosed: () => handOver.isClosed,
     continues() {
       const restore = suspension.restore?.value;
-      return (
-        ((restore?.promoted === 'up-to-date' || restore?.isContinued) && restore.newestPoint) || undefined
-      );
+      return restore?.follows ?? ((restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined);
     },
     behind(error) {
       standing.refusal = error;

@@ -6,7 +6,9 @@ import type { Suspension } from '@lockholm/platform/auth/suspension';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { LiveSettings } from '@lockholm/settings/live';
 import { isAtRisk, type LastCopies } from './last-copies/list.ts';
+import { listBackups } from './record.ts';
 import { skippedContentText, staleClusterText } from './repository/recovery-point.ts';
+import type { Succession } from './restore/succession.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
@@ -21,6 +23,7 @@ export interface BackupParts {
   readonly path: string | null;
   /** The writer of the repository. */
   readonly continuous: Backup | undefined;
+  readonly succession: Succession;
   /** The writer of on-demand backups. */
   readonly onDemand: OnDemandBackups;
   readonly lastCopies: LastCopies;
@@ -50,6 +53,8 @@ export const backupStatusShape = structure(
      */
     BulkSpace: count,
     NotBackedUp: listOf(text),
+    /** The histories that rollbacks have abandoned, each with the time of its newest recovery point. */
+    Abandoned: listOf(structure({ BackupId: text, Time: text })),
     /** Whether the server was restored and has not been promoted. */
     Drill: flag,
     SuspendedAccounts: listOf(text),
@@ -72,6 +77,7 @@ export async function backupStatus({
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
   const left = (await lastCopies.listLeftBehind().catch(() => [])).filter(isAtRisk);
+  const records = await listBackups(rows).catch(() => []);
   const {
     newest: point,
     problem,
@@ -106,6 +112,9 @@ export async function backupStatus({
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings such as paths and listeners, unlock codes, and HSMs on other machines',
     ],
+    Abandoned: records.flatMap(({ id, value: { abandoned, status, completed = 0 } }) =>
+      abandoned && status === 'Complete' ? { BackupId: id, Time: new Date(completed).toISOString() } : [],
+    ),
     Drill: !suspension.serverAllows('production'),
     SuspendedAccounts: suspension.accountsIn('restored'),
   };

@@ -2,6 +2,7 @@
  * The operator's calls on backups, and the state of a restored server. The rows are real, and the writers are
  * not.
  */
+
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -15,6 +16,7 @@ import { backupProblems, type WatchedBackup } from '../../src/backup/problems.ts
 import { type BackupRecord, backupTable, withoutPointsBefore } from '../../src/backup/record.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { Activation } from '../../src/backup/restore/activation.ts';
+import { Succession } from '../../src/backup/restore/succession.ts';
 import { HandOver } from '../../src/backup/stop/hand-over.ts';
 import type { Call } from '../../src/base/aws/call.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
@@ -28,6 +30,7 @@ import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';
 import { deleteRow, overwriteRow } from '../support/rows.ts';
+import { memoryServer } from './in-memory.ts';
 
 const { store, destroy } = await temporaryStore();
 after(destroy);
@@ -63,6 +66,7 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
     ...backup,
   });
   await overwriteRow(rows, handOverTable.name, HAND_OVER_ROW, { stage });
+  const writer = { state: {}, peek: async () => undefined, save: async () => true, ...continuous };
   const parts = {
     rows,
     path: '/repo',
@@ -71,7 +75,8 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
     clock: { now: () => DAY_MS },
     suspension: new Suspension(rows, Date),
     handOver: await HandOver.open(rows),
-    continuous: { state: {}, peek: async () => undefined, save: async () => true, ...continuous },
+    continuous: writer,
+    succession: new Succession(writer, { ...memoryServer().source, rows }),
     onDemandBounds: () => ({}),
     lastCopies: { list: async () => [], listLeftBehind: async () => [], describe: () => undefined },
     goLive: async () => undefined,
@@ -250,7 +255,7 @@ test('a server continues its repository only after that has stayed unchanged for
   assert.partialDeepStrictEqual(await call('PromoteServer', { UpToDate: false }), {
     SuspendedAccounts: [ACCOUNT],
   });
-  assert.equal(parts.suspension.restore?.value.isContinued, true);
+  assert.equal(parts.suspension.restore?.value.follows, 'newest');
 
   uptime = 0;
   const handedOver = { Restore: { UpToDate: true }, Promotion: { WaitSeconds: 0 } };
@@ -260,8 +265,53 @@ test('a server continues its repository only after that has stayed unchanged for
   );
   const moved = await serverIn(DRILL);
   await moved.call('PromoteServer', { UpToDate: false });
-  assert.equal(moved.parts.suspension.restore?.value.isContinued, undefined);
+  assert.equal(moved.parts.suspension.restore?.value.follows, undefined);
 });
+
+const ROLLBACK = { promoted: 'no', newestPoint: null };
+const rollingBack = (summary: object, restore = {}, backup = {}): Situation => ({
+  restore: { ...ROLLBACK, ...restore },
+  backup: { kind: 'repository', ...backup },
+  continuous: { peek: async () => ({ hash: 'later', summary: { repository: 'a', ...summary } }) },
+});
+
+test('a rollback waits until the old server has written nothing for two minutes', async (t) => {
+  let [uptime, hash] = [1000, 'first'];
+  t.mock.method(process, 'uptime', () => uptime);
+  const peek = async () => ({ hash, summary: { repository: 'a' } });
+  // Leaving recovery mode with an older state does not show that the original has stopped.
+  const { call, parts } = await serverIn({ ...rollingBack({}, { isRecovery: true }), continuous: { peek } });
+  const promote = () => call('PromoteServer', { UpToDate: false });
+  await assert.rejects(promote(), /unchanged in 120 seconds/);
+  [uptime, hash] = [1120, 'second'];
+  await assert.rejects(promote(), /unchanged in 120 seconds/);
+  uptime = 1239;
+  await assert.rejects(promote(), /unchanged in 1 seconds/);
+  uptime = 1240;
+  await promote();
+  assert.equal(parts.suspension.restore?.value.follows, 'second');
+});
+
+test('a rollback is not up to date, even if the old server has handed over', async () => {
+  const { call } = await serverIn(rollingBack({ isFinal: true }));
+  const described = { Restore: { UpToDate: false }, Promotion: { IsContinued: true, WaitSeconds: 0 } };
+  assert.partialDeepStrictEqual(await call('DescribeRecovery'), described);
+});
+
+refuses(
+  'PromoteServer',
+  { UpToDate: false },
+  {
+    'into the original repository after a restore from a copy': [
+      rollingBack({}, { isCopy: true }),
+      /needs a new/,
+    ],
+    'into a repository that records a later theft': [rollingBack({}, { predatesTheft: true }), /needs a new/],
+    'into a repository of another server': [rollingBack({ repository: 'b' }), /needs a new/],
+    'into a former repository': [rollingBack({}, {}, { isLeft: true }), /needs a new/],
+    'into an on-demand backup': [rollingBack({ isOnDemand: true }), /needs a new/],
+  },
+);
 
 test('the list of last copies is not final before the new chain has examined the objects', async () => {
   const written = { continuous: { state: { newest: {} } } };

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describeRecovery } from '../../src/backup/operations/describe-recovery.ts';
+import { Succession } from '../../src/backup/restore/succession.ts';
 import type { SecureAccountResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../src/base/aws/sign-in-trust.ts';
 import { connectionKeyRenewer } from '../../src/ebs/operator/seal-rotation.ts';
@@ -24,7 +25,7 @@ import { RowError, type RowsChange } from '../../src/platform/database/rows-cont
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { requireRecipient } from '../../src/platform/service/custodians/recipients.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
-import { ignore } from '../backup/in-memory.ts';
+import { ignore, memoryServer } from '../backup/in-memory.ts';
 import { temporaryDatabase, temporaryRows } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';
 import { ACCOUNT, root } from '../support/kms.ts';
@@ -263,10 +264,10 @@ test('a damaged record of a theft blocks a resume, but not the recovery that rep
   await assert.rejects(plan(), RowError);
   const suspension = new Suspension(rows, Date);
   await suspension.load();
-  const described = await describeRecovery({ rows, suspension, continuous: undefined }).run(
-    {},
-    newCall(),
-    null,
-  );
+  const described = await describeRecovery({
+    rows,
+    suspension,
+    succession: new Succession(undefined, memoryServer().source),
+  }).run({}, newCall(), null);
   assert.partialDeepStrictEqual(described, { Restore: { UpToDate: true }, Promotion: {} });
 });

@@ -92,7 +92,13 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     engine,
     clock,
     journal,
-    backup: async () => ({ IncompletePoints: 0, NotBackedUp: [], Drill: false, SuspendedAccounts: [] }),
+    backup: async () => ({
+      IncompletePoints: 0,
+      NotBackedUp: [],
+      Abandoned: [],
+      Drill: false,
+      SuspendedAccounts: [],
+    }),
     missingEntries: options.missingEntries ?? 0,
     server: {
       version: '1.2.3',

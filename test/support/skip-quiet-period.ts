@@ -1,8 +1,0 @@
-/**
- * Makes the API process seem two minutes old, so that a promotion need not wait for its repository to stay
- * unchanged (src/backup/restore/succession.ts). A server that preloads keep-quiet-period.ts does wait.
- */
-const uptime = process.uptime.bind(process);
-// Test processes load this file too, with check-bounds.ts.
-const isApiProcess = process.argv[1]?.includes('api-process') === true;
-if (isApiProcess && !('keepsQuietPeriod' in globalThis)) process.uptime = () => uptime() + 120;

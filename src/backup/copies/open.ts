@@ -8,6 +8,9 @@ import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract
 import { missingFile } from '../errors.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from '../repository/access.ts';
 import { proofRow } from '../repository/archive.ts';
+import { historyOf } from '../repository/histories.ts';
+import { findNewestRecoveryPoint } from '../repository/newest.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { type Repository, requireRepository } from '../repository/repository.ts';
 import { hasValidMacs } from './check-rows.ts';
 import { readFile, readRanges } from './content.ts';
@@ -51,23 +54,42 @@ async function* stream<T>(open: OpenRepository, work: (repository: Repository) =
   await requireRepository(opened.repository);
 }
 
+/** Whether the server has rolled back the history that ends with the repository's newest recovery point. */
+type IsAbandoned = (head: RecoveryPoint) => boolean;
+
+/** Returns a view of the repository that has only recovery points whose changes the server has had. */
+async function ownHistory(repository: Repository, isAbandoned?: IsAbandoned): Promise<Repository> {
+  const head = (await findNewestRecoveryPoint(repository)).head?.summary;
+  if (head === undefined) return repository;
+  const historyFrom = isAbandoned?.(head) ? Infinity : (head.historyFrom ?? 1);
+  return historyOf(repository, { historyFrom, number: Infinity });
+}
+
 /** Creates a reader of intact copies. It needs no backup writer, and does not read the server's database. */
-export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthenticator): GoodCopies => ({
+export const openGoodCopies = (
+  open: OpenRepository,
+  authenticator: RowAuthenticator,
+  isAbandoned?: IsAbandoned,
+): GoodCopies => ({
   findRows: (refs) =>
-    use(open, (repository) =>
-      findRows(repository, refs, async (row) => (await hasValidMacs([row], authenticator))[0] === true),
+    use(open, async (repository) =>
+      findRows(
+        await ownHistory(repository, isAbandoned),
+        refs,
+        async (row) => (await hasValidMacs([row], authenticator))[0] === true,
+      ),
     ),
   readRanges: (refs) => use(open, (repository) => readRanges(repository, refs)),
   readFile: (ref, take) => use(open, (repository) => readFile(repository, ref, take)),
   readBlocks: (first, end) =>
-    stream(open, (repository) =>
-      readBlocks(
-        repository,
+    stream(open, async function* (repository) {
+      yield* readBlocks(
+        await ownHistory(repository, isAbandoned),
         first,
         end,
         async (archive) => (await authenticator.verify([proofRow(archive)]))[0] === true,
-      ),
-    ),
+      );
+    }),
 });
 
 /** The part of the backup's writer that repairs files, and reports the effects of damage. */
@@ -78,6 +100,7 @@ interface RepairingWriter extends Pick<BackupCopies, 'repair'> {
 export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
   readonly open: OpenRepository;
   readonly authenticator: RowAuthenticator;
+  readonly isAbandoned?: IsAbandoned;
   readonly backup: RepairingWriter;
   /** Rejects with BackupError if the repository is not this server's. */
   readonly requireOwn: (repository: Repository) => Promise<void>;
@@ -88,6 +111,7 @@ export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
 export function openBackupCopies({
   open,
   authenticator,
+  isAbandoned,
   backup,
   requireOwn,
   scratch,
@@ -101,7 +125,7 @@ export function openBackupCopies({
       await requireOwn(repository);
     });
   return {
-    ...openGoodCopies(open, authenticator),
+    ...openGoodCopies(open, authenticator, isAbandoned),
     findMissing: (pace) => walk((repository) => findMissing(paced(repository, pace), scratch)),
     checkFiles: (cursor, pace) => walk((repository) => checkFiles(paced(repository, pace), cursor)),
     repair: (names) => backup.repair(names),

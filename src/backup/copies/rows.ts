@@ -36,14 +36,12 @@ export async function findRows(
   repository: Repository,
   refs: readonly RequiredRow[],
   isGood: RowSearch['isGood'],
-  lastPoint = Number.POSITIVE_INFINITY,
   recordsOf = (name: string): AsyncIterable<RowRecord> => salvageRecords(repository, name, 'row'),
 ): Promise<readonly Row[]> {
   const states = new Map(refs.flatMap((ref) => (ref.state === undefined ? [] : [[rowKey(ref), ref.state]])));
   const search: RowSearch = { wanted: new Set(refs.map(rowKey)), states, found: [], isGood };
   for (const name of await listNewestFirst(repository)) {
     if (search.wanted.size === 0) break;
-    if (pointNumberOf(name) > lastPoint) continue;
     const badRows = await searchArchive(search, name, recordsOf(name));
     if (!name.startsWith('snapshots/')) continue;
     // The rows whose search continues past a snapshot: those with a `state`, and those that have a bad record

@@ -1,11 +1,14 @@
 import { flag, isoTime, structure } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
+import { joinChanges } from '@lockholm/platform/database/table';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { BackupError } from '../errors.ts';
 import { isAtRisk, type LastCopies } from '../last-copies/list.ts';
-import { type BackupRecord, backupTable } from '../record.ts';
+import { type BackupRecord, backupTable, listBackups } from '../record.ts';
 import { removeBackup } from '../remove.ts';
+import type { PointRange } from '../repository/histories.ts';
 import type { BackupParts } from '../status.ts';
+import type { BackupWriter } from '../write/backup.ts';
 import { backupId, backupShape, requireBackup, toBackupDescription } from './describe-backup.ts';
 
 /**
@@ -44,24 +47,31 @@ export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }:
       // A restored server counts as a restore drill until it is promoted to production.
       if (!suspension.serverAllows('production'))
         throw validationError('A restored server deletes no backup until it is promoted.');
-      if (
-        stored.value.kind === 'repository' &&
-        stored.value.path === path &&
-        BackupId === (continuous?.state.id ?? BackupId)
-      )
+      const { abandoned, kind } = stored.value;
+      const repository = abandoned?.repository ?? BackupId;
+      const isInUse =
+        kind === 'repository' &&
+        (repository === continuous?.state.id || (stored.value.path === path && !continuous?.state.id));
+      if (isInUse && abandoned === undefined)
         throw validationError(
           'The server writes to this repository. To erase its past: lockholm backup prune --now',
         );
-      if (!Gone && stored.value.kind === 'repository') await requireNoLastCopy(lastCopies, BackupId);
-      if (!Gone) await removeFiles(stored.value);
+      if (isInUse && Gone) throw validationError('The repository still has this history. Leave out --gone.');
+      if (isInUse && abandoned) await removeAbandoned(abandoned, continuous?.writer);
+      else if (!Gone) await removeFiles(stored.value, lastCopies);
       // A storage provider may keep its copy, so the deletion counts only as declared, and the custody report
       // still lists the backup.
       const how = Gone || stored.value.provider !== undefined ? 'declared' : 'removed';
       const deleted = { time: call.time, how, eventId: call.eventId } as const;
-      const value: BackupRecord = { ...stored.value, status: 'Deleted', deleted };
+      const asDeleted = (record: BackupRecord): BackupRecord => ({ ...record, status: 'Deleted', deleted });
+      const inside = (await listBackups(rows)).filter(
+        ({ value }) => value.abandoned?.repository === BackupId && value.status === 'Complete',
+      );
       call.record.responseElements = { backupId: BackupId, how };
-      await call.commit(backupTable.update(stored, value));
-      return toBackupDescription(value, undefined);
+      await call.commit(
+        joinChanges([stored, ...inside].map((row) => backupTable.update(row, asDeleted(row.value)))),
+      );
+      return toBackupDescription(asDeleted(stored.value), undefined);
     },
   });
 
@@ -73,7 +83,21 @@ async function requireNoLastCopy(lastCopies: LastCopies, id: string): Promise<vo
   if (advice !== undefined) throw validationError(`Backup ${id} was not deleted. ${advice}`);
 }
 
-const removeFiles = (record: BackupRecord): Promise<void> =>
-  removeBackup(record).catch((error: unknown) => {
-    throw error instanceof BackupError ? validationError(error.message) : error;
-  });
+async function removeFiles(record: BackupRecord, lastCopies: LastCopies): Promise<void> {
+  if (record.abandoned)
+    throw validationError(
+      `This history is part of a former repository. Delete that: lockholm backup delete ${record.abandoned.repository} --yes`,
+    );
+  if (record.kind === 'repository') await requireNoLastCopy(lastCopies, record.id);
+  await removeBackup(record).catch(explainFailure);
+}
+
+async function removeAbandoned(range: PointRange, writer: BackupWriter | undefined): Promise<void> {
+  if (writer === undefined)
+    throw validationError('Run this on the node that writes the backup. lockholm status names the leader.');
+  await writer.removeAbandoned(range).catch(explainFailure);
+}
+
+function explainFailure(error: unknown): never {
+  throw error instanceof BackupError ? validationError(error.message) : error;
+}

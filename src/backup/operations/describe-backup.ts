@@ -25,7 +25,7 @@ export const backupShape = structure(
   {
     BackupId: text,
     Path: text,
-    Kind: oneOf('snapshot', 'repository', 'unknown'),
+    Kind: oneOf('snapshot', 'repository', 'abandoned', 'unknown'),
     /** The backup covers the time from `Created` to `Completed`, or to the present. */
     Created: text,
     Completed: text,
@@ -107,7 +107,7 @@ export function toBackupDescription(record: BackupRecord, files: number | undefi
   } = record;
   return {
     BackupId: id,
-    Kind: kind,
+    Kind: record.abandoned ? 'abandoned' : kind,
     Path: path,
     Created: isoTime(created),
     Status: status,

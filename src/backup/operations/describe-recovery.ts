@@ -4,10 +4,9 @@ import { getLastRestore, type RestoreRecord } from '@lockholm/platform/auth/susp
 import { RowError } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { restoredStateOf } from '../restore/restored-time.ts';
-import { examineSuccession } from '../restore/succession.ts';
 import type { BackupParts } from '../status.ts';
 
-type Parts = Pick<BackupParts, 'rows' | 'suspension' | 'continuous'>;
+type Parts = Pick<BackupParts, 'rows' | 'suspension' | 'succession'>;
 
 const restoreShape = structure(
   {
@@ -71,10 +70,10 @@ export const describeRecovery = (parts: Parts) =>
   });
 
 /** `lockholm recover` may have to repair rows first, so an obstacle must not make the call fail. */
-async function describePromotion(restore: RestoreRecord, { continuous }: Parts) {
+async function describePromotion(restore: RestoreRecord, { succession }: Parts) {
   try {
-    const { isContinued, isHandedOver, waitSeconds } = await examineSuccession(restore, continuous);
-    return { isHandedOver, IsContinued: isContinued, WaitSeconds: waitSeconds };
+    const { follows, isHandedOver, waitSeconds } = await succession.examine(restore);
+    return { isHandedOver, IsContinued: follows !== undefined, WaitSeconds: waitSeconds };
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
     return { isHandedOver: false, IsContinued: false, WaitSeconds: 0, Obstacle: error.message };

@@ -22,7 +22,6 @@ import { findLongerPeriods, formatAssignments } from '@lockholm/settings/saved';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
 import { restoredStateOf, restoredTimeText } from '../restore/restored-time.ts';
-import { examineSuccession } from '../restore/succession.ts';
 import type { BackupParts } from '../status.ts';
 import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 
@@ -73,9 +72,7 @@ export const promoteServer = (parts: BackupParts) =>
           UpToDate
             ? 'Declare that the old server stopped at that time, and resume all accounts.'
             : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
-          ...(UpToDate || restore.newestPoint === null
-            ? []
-            : ['If it continues the repository of the old server, that server stops.']),
+          ...(UpToDate ? [] : ['If it continues the repository of the old server, that server stops.']),
           ...(restore.predatesTheft ? ['Record again that the seal and the data were stolen.'] : []),
         ];
         return { effects, accounts: 'all', boundTo: [] };
@@ -89,9 +86,9 @@ export const promoteServer = (parts: BackupParts) =>
       if (restore === undefined) throw notRestored();
       const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
       if (restore.value.promoted === 'no') {
-        const isContinued = await checkRepository(restore.value, UpToDate, parts);
+        const follows = await checkRepository(restore.value, UpToDate, parts);
         checkRetention(restore.value, parts);
-        await call.commit(await planPromotion(rows, restore, promoted, isContinued, call.time));
+        await call.commit(await planPromotion(rows, restore, promoted, follows, call.time));
         await suspension.load();
       } else if (restore.value.promoted !== promoted)
         throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
@@ -118,14 +115,14 @@ async function planPromotion(
   rows: Rows,
   restore: Stored<RestoreRecord>,
   promoted: Exclude<RestoreRecord['promoted'], 'no'>,
-  isContinued: boolean,
+  follows: string | undefined,
   now: number,
 ): Promise<RowsChange> {
   const { id, predatesTheft } = restore.value;
   // If the old server stopped at the restored time, it cannot have made later backups.
   const unknownBackups = promoted === 'up-to-date' ? await getBackup(rows, unknownBackupsId(id)) : undefined;
   return joinChanges(
-    restoreTable.update(restore, { ...restore.value, promoted, ...(isContinued && { isContinued }) }),
+    restoreTable.update(restore, { ...restore.value, promoted, ...(follows && { follows }) }),
     unknownBackups ? backupTable.delete(unknownBackups) : {},
     predatesTheft ? [await reportTheft(rows, now), await markStolen(rows)] : [],
   );
@@ -182,23 +179,23 @@ function checkRetention({ retention, isRetentionUnknown }: RestoreRecord, { live
   );
 }
 
-/** Rejects unless the configured repository suits the promotion. Returns whether the server continues it. */
+/** Rejects unless the configured repository suits the promotion. Returns `RestoreRecord.follows`. */
 async function checkRepository(
   restore: RestoreRecord,
   isUpToDate: boolean,
-  { continuous }: BackupParts,
-): Promise<boolean> {
+  { succession }: BackupParts,
+): Promise<string | undefined> {
   if (isUpToDate && restore.newestPoint === null)
     throw validationError(
       'This server was restored to an earlier recovery point, so it is not up to date: revoked access and destroyed keys may be back. Run lockholm recover instead.',
     );
-  const { isContinued, waitSeconds } = await examineSuccession(restore, continuous);
-  if (isUpToDate && !isContinued)
+  const { follows, waitSeconds } = await succession.examine(restore);
+  if (isUpToDate && follows === undefined)
     throw validationError('Start this server with --backup set to the repository that it was restored from.');
   // With `UpToDate`, the operator has declared that the old server has stopped.
   if (!isUpToDate && waitSeconds > 0)
     throw validationError(
       `The old server may still be running. If its repository is still unchanged in ${waitSeconds} seconds, this server can be promoted.`,
     );
-  return isContinued;
+  return follows;
 }

@@ -67,6 +67,11 @@ export interface RecoveryPoint {
   readonly folder?: string;
   /** The id of the server's last restore; empty if there was none. */
   readonly timeline: string;
+  /**
+   * The number of the first recovery point after the last rollback (histories.ts). It is absent if this seal
+   * has written no abandoned point.
+   */
+  readonly historyFrom?: number;
   /** The version of the database schema. */
   readonly schema: number;
   /** The position in the database's list of changes up to which commits are included. */

@@ -60,9 +60,13 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove' | 'm
   /**
    * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` (an
    * empty file that names the oldest retained point) MUST be written first, so that readers already ignore
-   * those points. `afterEach` runs after each removal.
+   * those points. Files that pass `isSpared` stay. `afterEach` runs after each removal.
    */
-  removePointsBefore(kept: RecoveryPoint, afterEach?: () => Promise<void>): Promise<void>;
+  removePointsBefore(
+    kept: RecoveryPoint,
+    afterEach?: () => Promise<void>,
+    isSpared?: (name: string) => boolean,
+  ): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
   /**
@@ -180,7 +184,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       for (const name of await listNumbered(access, 'end')) if (name < endName(number)) await remove(name);
       hasRemovedEnds = true;
     },
-    async removePointsBefore({ number, id, clusters }, afterEach) {
+    async removePointsBefore({ number, id, clusters }, afterEach, isSpared) {
       const kept = [pointName(number), startName(number), ...clusters.map(({ copy }) => copy)];
       // Files with the same number but another id come from failed attempts before the snapshot.
       const isKept = (name: string) =>
@@ -189,7 +193,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       // marker.
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'thinned', 'start'])
         for (const name of (await listNumbered(access, folder)).toReversed())
-          if (!isKept(name)) await remove(name).then(afterEach);
+          if (!isKept(name) && !isSpared?.(name)) await remove(name).then(afterEach);
     },
     async removeCopies(names, checks) {
       // Check before listing anything, because the names could belong to a successor's new copies.

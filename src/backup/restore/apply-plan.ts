@@ -11,6 +11,7 @@ import type { EncodedEvent } from '@lockholm/platform/audit/contract';
 import { readRestoredLog } from '@lockholm/platform/audit/journal/restored-log';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
+import { historyOf } from '../repository/histories.ts';
 import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
@@ -32,7 +33,7 @@ export async function applyPlan(
 ): Promise<Pick<TargetLog, 'losses' | 'lostBefore'>> {
   const events = new Map<string, EncodedEvent>();
   const log = new TargetLog(files);
-  await log.addFiles(repository, snapshot.summary);
+  await log.addFiles(historyOf(repository, target.summary), snapshot.summary);
   for (const planned of [snapshot, ...changes]) {
     const archive = await openArchive<RecoveryPoint>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
@@ -66,6 +67,8 @@ export async function saveLaterCalls(
   if (!plan || plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
   // The seal of the restored recovery point cannot authenticate the points after a rotation.
   if (plan.target.summary.seal !== point.seal) return [];
+  // After an earlier rollback, no single log has all the later calls.
+  if ((plan.target.summary.historyFrom ?? 1) > point.number) return [];
   using files = new TargetFiles(join(data, 'later'));
   const { lostBefore } = await applyPlan(repository, plan, files, () => undefined);
   // Write the list only if no later entry is lost, because a list that lacks a revocation would be worse than

@@ -35,7 +35,7 @@ import type { RequiredContent, RequiredRef } from './content.ts';
 import { collectRequiredContent, restoreContent } from './content.ts';
 import { type CopyFile, withDownloads } from './downloads.ts';
 import { findLaterSuspensions } from './later-calls.ts';
-import { readLaterRows } from './later-rows.ts';
+import { readLaterStates } from './later-rows.ts';
 import { findLaterSettings, type LaterSettings } from './later-settings.ts';
 import { predatesTheft } from './later-theft.ts';
 import type { RestoreOptions, RestoreResult } from './options.ts';
@@ -105,7 +105,7 @@ async function restoreRecoveryPoint(restore: Restore): Promise<RestoreResult> {
   using store = openStoreLoader(databasePath(folder));
   const rows = await restoreRowsAndLog(restore, store);
   await options.checkSeal?.(readSealedPoint(folder, point));
-  await options.selection?.check(folder, readLaterRows(repository, point));
+  await options.selection?.check(folder, (ref) => readLaterStates(repository, point, ref));
   await writeFile(nodePath(folder), `${point.node}\n`, { mode: 0o600 });
 
   await findWantedContent(restore);

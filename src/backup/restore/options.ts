@@ -3,7 +3,7 @@
 import type { OnOutage } from '@lockholm/base/net/outage';
 import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
 import type { BucketSettings } from '@lockholm/platform/bucket/settings';
-import type { Row } from '@lockholm/platform/database/contract';
+import type { Row, RowRef } from '@lockholm/platform/database/contract';
 import type { Database } from '@lockholm/platform/database/postgres';
 import type { Table } from '@lockholm/platform/database/table';
 import type { Repository } from '../repository/repository.ts';
@@ -21,7 +21,7 @@ interface Selection {
    * Called with the folder that has the rows, and with their later changes, before content is copied. It may
    * reject.
    */
-  check(folder: string, laterRows: AsyncIterable<Row>): Promise<void>;
+  check(folder: string, laterStates: (ref: RowRef) => AsyncIterable<Row | undefined>): Promise<void>;
 }
 
 export interface RestoreOptions {

@@ -15,6 +15,7 @@ import {
   readRecords,
 } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
+import { historyAt } from '../repository/histories.ts';
 import { readIdentity } from '../repository/identity.ts';
 import { findIdentityDamage } from '../repository/identity-check.ts';
 import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
@@ -56,11 +57,9 @@ export interface RestorePlan {
  * used only if no earlier snapshot leads to the same recovery point. The earlier snapshot is safer, because
  * the points after it record only changes, and need no scan.
  */
-export async function planRestore(
-  repository: Repository,
-  at = Number.POSITIVE_INFINITY,
-): Promise<RestorePlan> {
-  await requireRepository(repository);
+export async function planRestore(whole: Repository, at = Number.POSITIVE_INFINITY): Promise<RestorePlan> {
+  await requireRepository(whole);
+  const repository = await historyAt(whole, at);
   const first = await firstRetained(repository);
   const snapshots = new Set(await listNumbered(repository, 'snapshots'));
   const search = new PlanSearch(repository, { at, first, snapshots });
@@ -200,7 +199,7 @@ export async function lastCompleteTime(
   };
   // The candidate. It is returned on reaching a complete snapshot, and dropped at an incomplete point.
   let time: number | undefined;
-  for (let number = target.number - 1; number > 0; number--) {
+  for (let number = target.number - 1; number >= (target.historyFrom ?? 1); number--) {
     const point = (await openArchive<RecoveryPoint>(repository, pointName(number)).catch(ignoreDamage))
       ?.summary;
     if (point === undefined) break;

@@ -13,6 +13,7 @@ import type { Table } from '@lockholm/platform/database/table';
 import { findRows, type RowRecord, rowKey } from '../copies/rows.ts';
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
+import { historyOf } from '../repository/histories.ts';
 import type { CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 
@@ -84,7 +85,7 @@ export class TargetRows {
       if (isOriginal) used.add(archive);
       return isOriginal;
     }
-    for (const row of await findRows(repository, this.damaged, isGood, point.number, recordsOf))
+    for (const row of await findRows(historyOf(repository, point), this.damaged, isGood, recordsOf))
       this.add(row);
     return [...used].flatMap((name) => opened.get(name) ?? []);
   }

@@ -10,6 +10,7 @@ import { collectDamage, ignoreDamage, missingFile } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
+import { abandonedView, listOutlasting } from '../repository/histories.ts';
 import { readIdentity } from '../repository/identity.ts';
 import { findIdentityDamage } from '../repository/identity-check.ts';
 import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
@@ -48,10 +49,21 @@ export interface VerifyResult {
 }
 
 /**
- * Checks the recovery points from number `from` on. A server may write meanwhile. If it prunes, the check
+ * Checks the recovery points from number `from` on, also those of abandoned histories. A server may write meanwhile. If it prunes, the check
  * starts again.
  */
 export async function verifyRepository(repository: Repository, from = 1): Promise<VerifyResult> {
+  const retained = await verifyRetained(repository, from);
+  const damage = new Set(retained.damage);
+  for (const range of await listOutlasting(repository)) {
+    if (range.first < from) continue;
+    for (const each of (await verifyRetained(abandonedView(repository, range), from)).damage)
+      damage.add(each);
+  }
+  return { ...retained, damage: [...damage] };
+}
+
+async function verifyRetained(repository: Repository, from: number): Promise<VerifyResult> {
   for (;;) {
     const first = await firstRetained(repository);
     await using verification = new Verification(repository);

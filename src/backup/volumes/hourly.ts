@@ -50,7 +50,7 @@ export function listHourly(
 export const hourlyBefore = ({ hourly = [], ...capture }: Capture): readonly Capture[] =>
   hourly.map((each) => ({ ...capture, ...each })).reverse();
 
-type NameTest = (name: string) => boolean;
+export type NameTest = (name: string) => boolean;
 
 interface EvictorParts {
   readonly source: { readonly rows: Rows; readonly store: Pick<Store, 'verify' | 'damage'> };

@@ -5,6 +5,7 @@
 
 import type { RepairedFile } from '../copies/contract.ts';
 import type { Archive } from '../repository/archive.ts';
+import type { PointRange } from '../repository/histories.ts';
 import type { RecoveryPoint, SkippedContent } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
@@ -86,6 +87,8 @@ export interface BackupWriter {
   writeLastPoint(isFinal: boolean): Promise<RecoveryPoint>;
   /** Writes a recovery point. It is skipped if nothing has changed, unless the last point was final. */
   writePoint(): Promise<void>;
+  /** Stops keeping an abandoned history, and removes its files unless the retention period still covers them. */
+  removeAbandoned(range: PointRange): Promise<void>;
 }
 
 export interface Backup {

@@ -11,6 +11,7 @@
 import { ignoreDamage } from '../errors.ts';
 import { getBackup } from '../record.ts';
 import { type Archive, checkArchive } from '../repository/archive.ts';
+import { isInRanges, listAbandoned } from '../repository/histories.ts';
 import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
 import { findIdentityDamage } from '../repository/identity-check.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
@@ -143,7 +144,9 @@ export async function repairMarkers(
   const { firstPoint = 1 } = (await getBackup(rows, id))?.value ?? {};
   if (firstPoint <= (await firstRetained(repository))) return;
   // An older copy of the repository has earlier recovery points, which a marker would hide.
-  const [oldest = ''] = await listNumbered(repository, 'points');
+  const abandoned = (await listAbandoned(repository)).filter(({ first }) => first < firstPoint);
+  const oldest =
+    (await listNumbered(repository, 'points')).find((name) => !isInRanges(name, abandoned)) ?? '';
   if (pointNumberOf(oldest) === firstPoint && (await putMarker(repository, startName(firstPoint))))
     report({ kind: 'file', name: startName(firstPoint), outcome: 'repaired' });
 }

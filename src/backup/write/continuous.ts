@@ -23,6 +23,7 @@ import type { RepairedFile } from '../copies/contract.ts';
 import { BackupError, FileDamage } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
+import type { PointRange } from '../repository/histories.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite } from '../repository/reserve.ts';
@@ -122,7 +123,7 @@ export class ContinuousBackup implements Backup {
 
   get writer(): BackupWriter | undefined {
     if (this.#stopPolling === undefined || this.#isStopped) return undefined;
-    return drainingWriter({
+    const draining = drainingWriter({
       session: () => this.#session,
       open: () => this.#open(),
       repaired: () => this.#repairing,
@@ -131,6 +132,10 @@ export class ContinuousBackup implements Backup {
         this.#lastPointRequest = last ?? this.#lastPointRequest;
         return this.#writePoint();
       },
+    });
+    return Object.assign(draining, {
+      removeAbandoned: (range: PointRange) =>
+        this.#inTerm(() => this.#maintenance.run(async () => (await this.#open()).removeAbandoned(range))),
     });
   }
 

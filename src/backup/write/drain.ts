@@ -30,7 +30,7 @@ const LOST = 'some content is lost or damaged, and lockholm backup verify names 
  * Creates a `BackupWriter`. If the repository hangs, its process is killed after a minute, and the work
  * fails.
  */
-export function drainingWriter(parts: DrainParts): BackupWriter {
+export function drainingWriter(parts: DrainParts): Omit<BackupWriter, 'removeAbandoned'> {
   const withSession = <T>(work: (session: BackupSession) => Promise<T>) =>
     parts.run(() => parts.open().then(work));
   const withSessionUntil = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>

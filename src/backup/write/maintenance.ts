@@ -21,10 +21,12 @@ import { BackupError, FileDamage, ignoreDamage } from '../errors.ts';
 import type { LastCopies } from '../last-copies/list.ts';
 import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { checkArchive } from '../repository/archive.ts';
+import type { PointRange } from '../repository/histories.ts';
 import { isComplete, type RecoveryPoint, skippedContentText } from '../repository/recovery-point.ts';
 import { firstRetained, pointName, requireRepository, snapshotName } from '../repository/repository.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
+import type { AbandonedHistories } from './abandoned.ts';
 import { type ChainParts, checkChain, repairMarkers } from './chain.ts';
 import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
@@ -50,6 +52,8 @@ export interface SessionState {
    * that this snapshot needs.
    */
   isSuccessor: boolean;
+  /** The number of the first recovery point after the last rollback. */
+  readonly historyFrom: number;
   /** The damage that stopped the last attempt to prune, and the id of that attempt (`attemptId`). */
   obstacle?: { readonly attempt: string; readonly reason: string } | undefined;
 }
@@ -67,6 +71,7 @@ export interface MaintenanceParts extends ChainParts {
   readonly writer: RecoveryPointWriter;
   readonly volumes: VolumeChanges;
   readonly state: SessionState;
+  readonly abandoned: AbandonedHistories;
   readonly lastCopies?: LastCopies | undefined;
   /** Absent while no session is open. */
   readonly settleLastCopies?: () => Promise<void>;
@@ -290,8 +295,28 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   const lastCopies = await describeCopiesOfEarlierSeals(parts);
   if (lastCopies !== undefined)
     throw new BackupError('damaged', `that would erase a last copy. ${lastCopies}`);
+  const obstacle = await parts.abandoned.findObstacle(newest, source);
+  if (obstacle !== undefined) throw new BackupError('damaged', obstacle);
   await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();
+}
+
+/** Stops keeping an abandoned history. If it has outlasted the retention period, this prunes it. */
+export async function removeAbandoned(parts: PruningParts, range: PointRange): Promise<void> {
+  const { abandoned, pruner, state } = parts;
+  const { repository } = pruner;
+  await requireRepository(repository);
+  await abandoned.release(range);
+  state.obstacle = undefined;
+  const first = await firstRetained(repository);
+  if (range.first >= first) return;
+  const kept = state.snapshots.find(({ number }) => number === first);
+  if (kept !== undefined && (await pruneBefore(parts, kept))) return;
+  if ((await repository.size(pointName(range.first))) !== undefined)
+    throw new BackupError(
+      'damaged',
+      'The next pruning removes this history. Repeat this command after it, or after lockholm backup prune --now.',
+    );
 }
 
 /**
@@ -470,16 +495,21 @@ async function describeCopiesOfEarlierSeals({ id, lastCopies, settleLastCopies }
 }
 
 /**
- * Removes everything before the snapshot `kept`, unless that would erase a last copy. Damage in the
- * repository is recorded for repair, and rejects with FileDamage.
+ * Removes everything before the snapshot `kept`, unless that would erase a last copy. Returns whether it did.
+ * Damage in the repository is recorded for repair, and rejects with FileDamage.
  */
 async function pruneBefore(
   parts: PruningParts,
   kept: RecoveryPoint,
   allowsIncomplete = false,
-): Promise<void> {
-  const { id, source, pruner, writer, state, damage } = parts;
-  if ((await describeCopiesOfEarlierSeals(parts)) !== undefined) return;
+): Promise<boolean> {
+  const { id, source, pruner, writer, state, damage, abandoned } = parts;
+  if ((await describeCopiesOfEarlierSeals(parts)) !== undefined) return false;
+  const reason = await abandoned.findObstacle(kept, source);
+  if (reason !== undefined) {
+    state.obstacle = { attempt: attemptId(parts, kept), reason };
+    return false;
+  }
   // Verify the database first, because a scan of it decides which captures of volumes are kept.
   await source.store.verify();
   if (!allowsIncomplete) await requireCurrentRows(source);
@@ -494,4 +524,5 @@ async function pruneBefore(
   state.obstacle = undefined;
   // The record changes last, so that it never claims less than the repository holds.
   await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
+  return true;
 }

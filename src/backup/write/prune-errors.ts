@@ -5,6 +5,7 @@
 
 import { printable } from '@lockholm/base/text/printable';
 import { BackupError } from '../errors.ts';
+import { isComplete } from '../repository/recovery-point.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
@@ -20,6 +21,7 @@ interface PruningState {
   readonly source: Pick<BackupSource, 'store' | 'hasRefusedRows'>;
   readonly state: {
     readonly snapshots: readonly KnownSnapshot[];
+    readonly historyFrom: number;
     readonly obstacle?: { readonly reason: string } | undefined;
   };
 }
@@ -36,12 +38,14 @@ export function whyPruningStopped({ source, state }: PruningState): string | und
 }
 
 /**
- * Whether any old recovery point may have the last copy of a database row. That is so if no snapshot has
- * passed its verification, or if rows contradict the audit log.
+ * Whether any old recovery point may have the last copy of a database row or an object. That is so if no
+ * snapshot has passed its verification, if rows contradict the audit log, or if only abandoned snapshots are
+ * complete.
  */
-export function needsAllPoints({ source, state: { snapshots } }: PruningState): boolean {
+export function needsAllPoints({ source, state: { snapshots, historyFrom } }: PruningState): boolean {
   const isNoneVerified = snapshots.length > 0 && snapshots.every(({ isVerified }) => isVerified === false);
-  return source.hasRefusedRows() || isNoneVerified;
+  const isAbandoned = (snapshots.findLast(isComplete)?.number ?? historyFrom) < historyFrom;
+  return source.hasRefusedRows() || isNoneVerified || isAbandoned;
 }
 
 /**

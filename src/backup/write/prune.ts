@@ -9,6 +9,7 @@ import { findAbsentIndexes } from '../copies/walk.ts';
 import { blameFile, changedPoints, FileDamage, ignoreDamage, missingFile } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
+import { isInRanges, listAbandoned } from '../repository/histories.ts';
 import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -22,6 +23,7 @@ import {
   pointNumberOf,
   putFile,
   rangesName,
+  requireRepository,
   snapshotName,
   startName,
   withoutAlias,
@@ -105,6 +107,26 @@ export async function requireSoleWriter(
   if (end > endName(writer.lastNumber)) throw changedPoints();
 }
 
+/**
+ * Returns a test for the numbered files that abandoned histories need. Their indexes then keep the copies. It
+ * rejects with FileDamage if it cannot tell which images of HSMs a history needs.
+ */
+async function findAbandonedFiles(
+  repository: Repository,
+  kept: RecoveryPoint,
+): Promise<(name: string) => boolean> {
+  const ranges = (await listAbandoned(repository)).filter(({ first }) => first < kept.number);
+  // A disk that is briefly unmounted lists no marker.
+  await requireRepository(repository);
+  // An image keeps the number of the recovery point that first had it.
+  const images = new Set<string>();
+  for (const name of ranges.map(({ first }) => pointName(first))) {
+    const { summary } = await openArchive<RecoveryPoint>(repository, name).catch(blameFile(name));
+    for (const { copy } of summary.clusters) images.add(copy);
+  }
+  return (name) => images.has(name) || (!/^(?:start|thinned)\//.test(name) && isInRanges(name, ranges));
+}
+
 /** Removes old recovery points and unused copies, while the writer continues to add points. */
 export class Pruner {
   /**
@@ -144,7 +166,7 @@ export class Pruner {
   }
 
   /**
-   * Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap.
+   * Drops everything before `kept`, except the abandoned histories. It can be interrupted at any step, and repeated. Calls MUST NOT overlap.
    * Rejects with FileDamage if damage prevents it from verifying `kept`, or from listing the copies that the
    * remaining recovery points need.
    */
@@ -163,10 +185,12 @@ export class Pruner {
     // The marker names the oldest retained point. If it does not fit, it is tried again after each removal.
     // Until then, the removed recovery points look like damage to a reader.
     const mark = () => putMarker(repository, startName(kept.number));
+    const isAbandoned = await findAbandonedFiles(repository, kept);
     let isMarked = await mark();
-    await repository.removePointsBefore(kept, async () => {
+    const markAgain = async (): Promise<void> => {
       isMarked ||= await mark();
-    });
+    };
+    await repository.removePointsBefore(kept, markAgain, isAbandoned);
     this.#usedWhilePruning = new Set();
     try {
       // After this wait, every earlier copy is in an index. Later copies are in `#usedWhilePruning`.

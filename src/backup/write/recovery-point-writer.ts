@@ -41,7 +41,7 @@ import { takeRemoteImages } from './remote-images.ts';
 import { LossRetries } from './retry-losses.ts';
 import { writeSnapshotRows } from './snapshot-rows.ts';
 import type { BackupSource, Instant } from './source.ts';
-import { writeRows } from './source.ts';
+import { isAbandonedBy, writeRows } from './source.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './verify-macs.ts';
 
 /**
@@ -110,19 +110,20 @@ export class RecoveryPointWriter {
     this.#parts = parts;
     this.head = parts.head;
     this.#isChainBroken = this.head !== undefined && this.head.name !== pointName(this.lastNumber);
-    this.#pending = new Set(this.#headOfThisSeal()?.pending);
-    this.shortfall = new SkippedContentCounter(this.#headOfThisSeal());
-    this.losses = new Losses(parts, this.#headOfThisSeal());
+    this.#pending = new Set(this.#ownHead()?.pending);
+    this.shortfall = new SkippedContentCounter(this.#ownHead());
+    this.losses = new Losses(parts, this.#ownHead());
     this.retries = new LossRetries(parts, this.losses);
   }
 
   /**
-   * Returns the last recovery point, if the current seal wrote it. A point of an earlier seal cannot be
-   * authenticated, so nothing is built on its content.
+   * Returns the last recovery point, if the next one may build on it. A point of an earlier seal cannot be
+   * authenticated, and an abandoned one has changes that the server lacks.
    */
-  #headOfThisSeal(): RecoveryPoint | undefined {
+  #ownHead(): RecoveryPoint | undefined {
     const point = this.head?.summary;
-    return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
+    const { source } = this.#parts;
+    return point && !isOfEarlierSeal(point, source) && !isAbandonedBy(source, point) ? point : undefined;
   }
 
   /** The number of the last recovery point, even if that is damaged. */
@@ -227,7 +228,7 @@ export class RecoveryPointWriter {
 
   async #write(withSnapshot: boolean, isFinal: boolean, isAwaited: boolean, inBackground: InBackground) {
     const { source, repository, isOnDemand } = this.#parts;
-    const before = this.#headOfThisSeal();
+    const before = this.#ownHead();
     const retried = await this.retries.takeReady();
     const isUrgent = isAwaited && !withSnapshot && !isFinal;
     const { point: described, ...instant } = await this.#readInstant(withSnapshot, isUrgent);
@@ -288,15 +289,16 @@ export class RecoveryPointWriter {
   ): Promise<Instant & { readonly point: RecoveryPoint }> {
     const { source, repository, id, isOnDemand, damage } = this.#parts;
     const number = this.lastNumber + 1;
+    const historyFrom = firstOfHistory(this.head?.summary, source);
     const intactImages = (point: RecoveryPoint | undefined) =>
       point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
-    const newer = (await this.#parts.findNewerImages?.(intactImages(this.#headOfThisSeal()), number)) ?? [];
+    const newer = (await this.#parts.findNewerImages?.(intactImages(this.#ownHead()), number)) ?? [];
     const superseded = new Set(newer.map(({ clusterId }) => clusterId));
     const imagesSince = (point: RecoveryPoint | undefined) => [
       ...newer,
       ...intactImages(point).filter(({ clusterId }) => !superseded.has(clusterId)),
     ];
-    let known: RecoveryPoint['clusters'] = imagesSince(this.#headOfThisSeal());
+    let known: RecoveryPoint['clusters'] = imagesSince(this.#ownHead());
     const rotation =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
     for (let attempt = 1; ; attempt++) {
@@ -326,8 +328,9 @@ export class RecoveryPointWriter {
         return {
           ...instant,
           point: {
-            ...describeInstant(source, instant, this.#isChainBroken ? undefined : this.#headOfThisSeal()),
+            ...describeInstant(source, instant, this.#isChainBroken ? undefined : this.#ownHead()),
             previous: this.head?.hash ?? '',
+            ...(historyFrom > 1 && { historyFrom }),
             repository: id,
             isOnDemand,
             ...(rotation && { rotations: rotation.proofs }),
@@ -488,3 +491,9 @@ export class RecoveryPointWriter {
 
 const waitBriefly = (work: Promise<void>): Promise<void> =>
   Promise.race([work, delay(CONTENT_WAIT_MS, undefined, { ref: false })]);
+
+/** Returns `RecoveryPoint.historyFrom` for the point after `head`. */
+export function firstOfHistory(head: RecoveryPoint | undefined, source: BackupSource): number {
+  if (head === undefined || isOfEarlierSeal(head, source)) return 1;
+  return isAbandonedBy(source, head) ? head.number + 1 : (head.historyFrom ?? 1);
+}

@@ -46,8 +46,8 @@ export interface SessionParts extends RepositoryPlace {
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   /**
-   * Returns the hash of the recovery point that this server was restored from, if the operator has promoted
-   * it to continue from there.
+   * Returns the hash of the recovery point after which this server writes, if the operator has promoted it to
+   * continue the repository.
    */
   readonly continues: () => string | undefined;
 }
@@ -270,6 +270,6 @@ export async function requireCurrentHead(repository: Repository, parts: SessionP
     );
   if (relation !== 'current') throw otherHistoryError(behind, relation);
   throw new ReplacedError(
-    `${behind} Another server has replaced it. If you restored into a new folder, change the setting \`data\` to that folder. Otherwise restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
+    `${behind} Another server has replaced it. If you restored into a new folder, change the setting \`data\` to that folder. Otherwise restore the repository; to keep this state instead, run lockholm recover --keep`,
   );
 }

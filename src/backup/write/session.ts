@@ -13,11 +13,13 @@
 import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
 import { copyPlace } from '../last-copies/records.ts';
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
+import type { PointRange } from '../repository/histories.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { Reserve } from '../repository/reserve.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
-import { HourlyEvictor } from '../volumes/hourly.ts';
+import { HourlyEvictor, type NameTest } from '../volumes/hourly.ts';
+import { AbandonedHistories, keepAbandoned } from './abandoned.ts';
 import type { BackupState } from './backup.ts';
 import { SpaceGauge } from './bulk-space.ts';
 import { KnownDamage } from './damage.ts';
@@ -29,13 +31,15 @@ import {
   type MaintenanceParts,
   maintain,
   needsSnapshotForLosses,
+  removeAbandoned,
   type SessionState,
   type WritePoint,
 } from './maintenance.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import { awaitsRetry, findLastGoodTime, whyPruningStopped } from './prune-errors.ts';
-import { RecoveryPointWriter } from './recovery-point-writer.ts';
+import { firstOfHistory, RecoveryPointWriter } from './recovery-point-writer.ts';
 import { requireCurrentHead, type SessionParts } from './rollback-check.ts';
+import { isAbandonedBy } from './source.ts';
 
 export interface BackupSession {
   /** The repository's id. */
@@ -61,6 +65,7 @@ export interface BackupSession {
    * The writer MUST have written a recovery point.
    */
   maintain(writePoint: WritePoint, prunesAll: boolean, allowsIncomplete?: boolean): Promise<void>;
+  removeAbandoned(range: PointRange): Promise<void>;
   /** Whether content was skipped, and there is now space for it. */
   canCatchUp(): Promise<boolean>;
 }
@@ -92,8 +97,10 @@ export async function openSession(
   const state: SessionState = {
     snapshots: await listSnapshots(repository, source),
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
+    historyFrom: firstOfHistory(head?.summary, source),
   };
-  async function remove(names: readonly string[], isNeeded = (_name: string) => false): Promise<void> {
+  const abandoned = await openAbandoned(parts, repository, id, head?.summary, state.snapshots);
+  async function remove(names: readonly string[], isNeeded: NameTest = abandoned.needsCopy): Promise<void> {
     // A server that has just replaced another leaves these files to pruning, because its `rereadRemovals`
     // must not overlap with a removal.
     if (state.isSuccessor) return;
@@ -103,6 +110,7 @@ export async function openSession(
   // The last recovery point of an earlier session may need a capture whose row has been replaced since.
   const canRemove = () => !state.isSuccessor && writer.head !== head;
   const evictor = new HourlyEvictor({ source, repository, canRemove, remove });
+  evictor.protect(abandoned.needsCopy);
   const reserve = new Reserve(repository, () => evictor.evict());
   const recordPoint = pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1);
   // The writer calls `announce` before it writes a recovery point, so that the server records the point.
@@ -150,6 +158,7 @@ export async function openSession(
     isInBucket,
     lastCopies,
     settleLastCopies,
+    abandoned,
   };
   const gauge = new SpaceGauge(() => measureForBulkWork(maintenance, evictor));
   return {
@@ -169,8 +178,27 @@ export async function openSession(
     probe: () => repository.probe(),
     maintain: (writePoint, prunesAll, allowsIncomplete = false) =>
       maintain(maintenance, writePoint, prunesAll, allowsIncomplete),
+    removeAbandoned: (range) => removeAbandoned(maintenance, range),
     canCatchUp: async () => writer.incomplete === 0 && canCatchUp(maintenance, false).catch(() => false),
   };
+}
+
+/** Keeps the history that ends with `head` if the server has just rolled it back, and loads all such histories. */
+async function openAbandoned(
+  parts: SessionParts,
+  repository: RepositoryAccess,
+  id: string,
+  head: RecoveryPoint | undefined,
+  snapshots: readonly KnownSnapshot[],
+): Promise<AbandonedHistories> {
+  const { source } = parts;
+  const { time, isRecovery } = source.lastRestore?.() ?? {};
+  // A time after the newest recovery point has restored that point, and so abandons nothing.
+  if (head !== undefined && isAbandonedBy(source, head) && (isRecovery || head.time !== time))
+    await keepAbandoned(repository, source, head, snapshots);
+  const abandoned = new AbandonedHistories(repository, id);
+  await abandoned.load(parts);
+  return abandoned;
 }
 
 /**
@@ -229,7 +257,9 @@ export async function freeFullRepository(
   const pruner = prunerOf(access, source);
   const { id, head, damaged } = await requireCurrentHead(access, parts);
   await access.removeUploads();
-  const state = { snapshots: await listSnapshots(access, source), isSuccessor: false };
+  const historyFrom = firstOfHistory(head?.summary, source);
+  const state = { snapshots: await listSnapshots(access, source), isSuccessor: false, historyFrom };
+  const abandoned = new AbandonedHistories(access, id);
   // This writer only checks that no other server has continued the repository.
   const unused = async () => undefined;
   const writer = new RecoveryPointWriter({
@@ -243,7 +273,7 @@ export async function freeFullRepository(
     failed: unused,
   });
   await freeSpace(
-    { ...parts, id, pruner, writer, state, damage: new KnownDamage(source) },
+    { ...parts, id, pruner, writer, state, abandoned, damage: new KnownDamage(source) },
     prunesAll,
     allowsIncomplete,
   );

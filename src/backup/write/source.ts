@@ -7,6 +7,7 @@ import type { Tiles } from '@lockholm/audit-tree/tree/tiles';
 import type { Clock } from '@lockholm/base/clock';
 import type { ClusterImages } from '@lockholm/cloudhsm';
 import type { EncodedEvent, ServerJournal } from '@lockholm/platform/audit/contract';
+import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
 import type { ReadSnapshot, Row, Store } from '@lockholm/platform/database/contract';
 import { macText } from '@lockholm/platform/database/row-content';
 import type { RowAuthenticator, Rows, Stored } from '@lockholm/platform/database/rows-contract';
@@ -57,6 +58,7 @@ export interface BackupSource extends Tables {
   readonly passwordChanges: () => number;
   /** Returns the id of the server's last restore, or the empty string if there was none. */
   readonly timeline: () => string;
+  readonly lastRestore?: () => RestoreRecord | undefined;
   /**
    * Whether a row contradicts the audit log. An old recovery point may then have the only copy of its right
    * state.
@@ -143,4 +145,13 @@ export function findTable(
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Whether the repository's newest recovery point `head` ends a history that the server has rolled back, so that
+ * nothing may build on it.
+ */
+export function isAbandonedBy({ lastRestore }: BackupSource, head: RecoveryPoint): boolean {
+  const restore = lastRestore?.();
+  return restore?.newestPoint === null && head.timeline !== restore.id;
 }

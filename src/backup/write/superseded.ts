@@ -17,6 +17,7 @@ import { SpilledPairs, SpillFile } from '@lockholm/base/files/spill-file';
 import { decodeRow } from '@lockholm/platform/database/row-content';
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
+import { isInRanges, listAbandoned, type PointRange } from '../repository/histories.ts';
 import {
   type ContentSummary,
   isComplete,
@@ -197,13 +198,15 @@ async function* findSuperseded(
   await using copies = new SpilledPairs(scratch);
   await using ranges = new SpilledPairs(scratch);
   const inventory: Inventory = { needed, parts, copies, ranges };
+  const abandoned = await listAbandoned(repository);
   for (const index of await listNumbered(repository, 'content')) {
-    if (pointNumberOf(index) > number) await keepIndexedContent(repository, index, needed);
+    if (pointNumberOf(index) > number || isInRanges(index, abandoned))
+      await keepIndexedContent(repository, index, needed);
     else await addCandidates(repository, index, inventory);
   }
   // If a list of files is needed, such as that of a multipart object, so are its parts.
   for await (const [, place] of parts.select('in', needed)) await keep(needed, place);
-  const archives = await findSupersededRanges(repository, number, inventory);
+  const archives = await findSupersededRanges(repository, number, abandoned, inventory);
   for await (const [, path] of copies.select('not-in', needed))
     if (isObjectCopy(copyName(path))) yield copyName(path);
   yield* archives;
@@ -267,10 +270,13 @@ async function addCandidates(
 async function findSupersededRanges(
   repository: RepositoryAccess,
   number: number,
+  abandoned: readonly PointRange[],
   { ranges, needed }: Inventory,
 ): Promise<ReadonlySet<string>> {
   const archives = new Set(
-    (await listNumbered(repository, 'ranges')).filter((name) => pointNumberOf(name) < number),
+    (await listNumbered(repository, 'ranges')).filter(
+      (name) => pointNumberOf(name) < number && !isInRanges(name, abandoned),
+    ),
   );
   for (const name of archives)
     for await (const [head] of await recordsOf(repository, name)) {

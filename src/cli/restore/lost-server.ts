@@ -143,13 +143,7 @@ export async function restoreServer(
       ? await checkCurrentRepository(configured, given.backup !== undefined)
       : { hasSuccessor: false };
   await ruleOutAttacker(configured, options);
-  const change = await chooseNewRepository(configured, options, earlier);
-  const plan = change
-    ? await planRestore({
-        ...draftRestore(recovery, { ...given, backup: change.place }, options.codes, undefined),
-        former: change.former,
-      })
-    : configured;
+  let plan = await planRepository(configured, given, options, earlier);
   const seal = checkOfSeal(plan.readable, options.findShares);
   if (earlier !== undefined)
     print(
@@ -168,14 +162,29 @@ export async function restoreServer(
       throw withSealAdvice(error, plan.recovery, plan.readable);
     });
   const pending = await readEarlierRestore(plan.settings.data);
+  // Only the restored state shows whether the server can continue its repository.
+  if (plan === configured) plan = await planRepository(configured, given, options, pending);
   const chosen = options.isDryRun ? plan : await chooseSavedSettings(plan, options.findShares);
   const steps = machineSteps(chosen, SEAL_COPY, repositorySteps(plan, pending, seal));
   await runSteps(steps, options.isDryRun);
   if (!options.isDryRun) {
-    showNextSteps(plan, pending, options.shareFiles);
+    showNextSteps(plan, pending);
     showSharedDisks(plan);
   }
   reportUnusableCertificates(plan);
+}
+
+/** Returns the plan with a new repository if the server gets one, and otherwise `configured` itself. */
+async function planRepository(
+  configured: RestorePlan,
+  given: Answers,
+  { newBackup, codes }: RestoreOptions,
+  restored: PendingRestore | undefined,
+): Promise<RestorePlan> {
+  const change = await chooseNewRepository(configured, newBackup, restored);
+  if (change === undefined) return configured;
+  const changed = draftRestore(configured.recovery, { ...given, backup: change.place }, codes, undefined);
+  return planRestore({ ...changed, former: change.former });
 }
 
 /** Asks on a terminal, and rejects with the command for a compromised server if there was an attacker. */

@@ -1,14 +1,15 @@
 /**
  * Gives a restored server a new backup repository.
  *
- * A server that is restored to the newest recovery point continues its repository. Any other restore needs an
- * empty one. The setting `backup` does not reload, so the choice is made before the first start. The old
+ * A restored server normally continues its repository. It gets an empty one if the operator asks for that, or
+ * if it cannot. The setting `backup` does not reload, so the choice is made before the first start. The old
  * repository is only read.
  */
 
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { needsNewRepository } from '@lockholm/backup/inspect';
 import {
   carryOver,
   folderRepository,
@@ -49,11 +50,11 @@ export type NewBackup = string | true | undefined;
 
 /**
  * Returns the place of the new repository and that of the former one, or undefined if the server continues
- * its repository. `earlier` is the restore of an earlier run. Rejects with Failure.
+ * its repository. `earlier` is the restore that has filled the data folder, if any has. Rejects with Failure.
  */
 export async function chooseNewRepository(
   { backup, copy, source, settings, readable }: RestorePlan,
-  { newBackup, at }: { readonly newBackup: NewBackup; readonly at: number | undefined },
+  newBackup: NewBackup,
   earlier: PendingRestore | undefined,
 ): Promise<{ readonly place: string; readonly former: string } | undefined> {
   if (newBackup !== undefined && source === 'survived') throw hasDataRefusal(settings, '--new-backup');
@@ -65,7 +66,7 @@ export async function chooseNewRepository(
   if (typeof newBackup === 'string') return { place: checkPlace(newBackup, former), former };
   if (isChosen) return { place: backup, former };
 
-  if (newBackup === undefined && at === undefined && earlier?.newestPoint !== null) return undefined;
+  if (newBackup === undefined && !(earlier && needsNewRepository(earlier))) return undefined;
   const { unused } = await findSuccessors(readable, backup);
   if (unused === undefined)
     throw refusal(

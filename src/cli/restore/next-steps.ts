@@ -5,21 +5,14 @@ import { savedSettings } from '@lockholm/settings/saved';
 import { selectCommands, startCommand } from '../setup/summary.ts';
 import { print, quoteForShell } from '../terminal/output.ts';
 import type { RestorePlan } from './plan.ts';
-import { PREDATES_THEFT } from './promotion.ts';
+import { rollbackWarnings } from './promotion.ts';
 
 /** Prints the steps under the heading "Next". */
 export function showNextSteps(
-  plan: RestorePlan,
+  { layout, former, backup, recovery }: RestorePlan,
   pending: PendingRestore | undefined,
-  shareFiles: readonly string[],
 ): void {
-  const { layout, copy, former, backup, recovery } = plan;
-  const start = [...selectCommands(layout), startCommand(layout)];
-  // Only the restore can tell that even the newest recovery point is from before a theft.
-  const needsRepository = pending?.newestPoint === null && (copy ?? former) === undefined;
-  const steps = needsRepository
-    ? [repeatRestoreCommand(plan, shareFiles, '--new-backup')]
-    : [...start, ...(pending === undefined ? [] : ['lockholm recover'])];
+  const steps = [...selectCommands(layout), startCommand(layout), ...(pending ? ['lockholm recover'] : [])];
   print(`\nNext:\n  ${steps.join('\n  ')}`);
   if (pending === undefined) return;
   if (former !== undefined)
@@ -27,11 +20,7 @@ export function showNextSteps(
       `The server writes to ${backup}, and ${recovery} names that repository. Change any other node, copy of that folder or off-site backup to match. The old server must stay off.\n` +
         `${former} is unchanged, and is no longer pruned: docs/operations/backup-and-restore.md#erase-deleted-data-from-backups`,
     );
-  if (pending.newestPoint === null)
-    print(
-      'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
-    );
-  if (pending.predatesTheft) print(PREDATES_THEFT);
+  for (const warning of rollbackWarnings(pending)) print(warning);
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { PendingRestore } from '@lockholm/backup/restore';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
@@ -11,8 +12,18 @@ import { quoteForShell } from '../terminal/output.ts';
 import { secretsFileName } from '../terminal/secrets-file.ts';
 
 /** The warning that a restore prints if its state is from before a reported theft. */
-export const PREDATES_THEFT =
+const PREDATES_THEFT =
   'This state is from before a reported theft, so it has the stolen seal and access keys. The promotion records the theft again, and no account can be resumed until it is secured: see docs/operations/incident-response.md.';
+
+/** Returns the warnings for a restore to an earlier state. */
+export const rollbackWarnings = ({ newestPoint, predatesTheft }: PendingRestore): readonly string[] => [
+  ...(newestPoint === null
+    ? [
+        'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+      ]
+    : []),
+  ...(predatesTheft ? [PREDATES_THEFT] : []),
+];
 
 /**
  * Returns the commands with which the owners of custom key stores unlock their restored HSMs. Lists only the

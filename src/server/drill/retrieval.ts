@@ -7,7 +7,7 @@
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { databasePath } from '@lockholm/base/files/data-files';
 import { assertDefined } from '@lockholm/base/ids';
-import type { Row } from '@lockholm/platform/database/contract';
+import type { Row, RowRef } from '@lockholm/platform/database/contract';
 import { decodeRow } from '@lockholm/platform/database/row-content';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { openUnverifiedRows } from '@lockholm/platform/database/sqlite/inspect';
@@ -50,8 +50,8 @@ export async function openRetrieval(
     },
     selection: {
       keeps: ({ table, id }) => isNeeded(table, id, options),
-      check: (folder, laterRows) =>
-        checkSelection(folder, laterRows, assertDefined(point, 'point').time, options),
+      check: (folder, laterStates) =>
+        checkSelection(folder, laterStates, assertDefined(point, 'point').time, options),
     },
   });
   await serve(copy, closing);
@@ -81,7 +81,7 @@ function isNeeded(table: string, id: string, { bucket, path }: RetrievalOptions)
  */
 async function checkSelection(
   folder: string,
-  laterRows: AsyncIterable<Row>,
+  laterStates: (ref: RowRef) => AsyncIterable<Row | undefined>,
   time: number,
   options: RetrievalOptions,
 ): Promise<void> {
@@ -91,7 +91,8 @@ async function checkSelection(
   const absent = (name: string) =>
     `${name} did not exist at ${isoTime(time)}, the last recovery point up to that time.`;
   if (found === undefined) throw new Error(`${absent(`The bucket ${bucket}`)} Give another time with --at.`);
-  await options.checkBucket(found.value, await findLastPolicy(found, laterRows));
+  const later = laterStates({ table: bucketTable.name, id: found.id });
+  await options.checkBucket(found.value, await findLastPolicy(found, later));
   let bytes = 0;
   for (const table of contentTables)
     for await (const { value } of scanAll(rows, table, ''))
@@ -107,17 +108,18 @@ async function checkSelection(
  */
 async function findLastPolicy(
   bucket: StoredBucket,
-  laterRows: AsyncIterable<Row>,
+  laterStates: AsyncIterable<Row | undefined>,
 ): Promise<string | undefined> {
   let policy: string | undefined;
-  for await (const row of laterRows) {
-    if (row.table !== bucketTable.name || row.id !== bucket.id) continue;
-    const later = row.version === 0 ? undefined : decodeRow<BucketRow>(row).value;
-    if (later?.created !== bucket.value.created) return policy;
+  let isDeleted = false;
+  // Read to the end, because a rollback can bring a deleted bucket back.
+  for await (const row of laterStates) {
+    const later = row && decodeRow<BucketRow>(row).value;
+    isDeleted = later?.created !== bucket.value.created;
     // Keep a policy that was deleted, as Terraform does just before it deletes the bucket.
-    policy = later.policy ?? policy;
+    if (!isDeleted) policy = later?.policy ?? policy;
   }
-  return undefined;
+  return isDeleted ? policy : undefined;
 }
 
 async function serve(copy: Copy, closing: AsyncDisposableStack): Promise<void> {

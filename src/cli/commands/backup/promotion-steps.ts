@@ -108,7 +108,7 @@ async function askForOutcome(
       ? 'up-to-date'
       : Promise.reject(unchanged);
   const outcomes = new Map<string, Outcome>([
-    ['no', IsContinued ? 'up-to-date' : 'resume'],
+    ['no', IsContinued && !restore.IsRollback ? 'up-to-date' : 'resume'],
     ['yes', 'review'],
     ['resume', 'resume'],
   ]);
@@ -138,14 +138,20 @@ async function askForOutcome(
  * soon as it has.
  */
 export async function awaitQuietRepository(data: string): Promise<void> {
-  for (let isFirst = true; ; isFirst = false) {
+  for (let last = Infinity; ; ) {
     const { Obstacle, WaitSeconds = 0 } = (await callOperator(data, 'DescribeRecovery', {})).Promotion ?? {};
     if (Obstacle !== undefined) throw new Failure(Obstacle);
     if (WaitSeconds === 0) return;
-    if (isFirst)
+    // Each new recovery point restarts the wait.
+    if (WaitSeconds >= last)
+      throw new Failure(
+        'The old server still writes to the repository, so nothing was changed. If this is a rehearsal, stop this server. Otherwise stop the old server, and run this command again.',
+      );
+    if (last === Infinity)
       printNotice(
         `Waiting ${WaitSeconds} seconds, to be sure that the old server no longer writes to the repository.`,
       );
+    last = WaitSeconds;
     await delay(Math.min(WaitSeconds, 5) * POLL_MS);
   }
 }

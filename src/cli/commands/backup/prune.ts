@@ -17,10 +17,12 @@ import { progressLine } from '../../terminal/progress.ts';
  * Returns the lines that describe what pruning erases. Rejects with Failure if the server has no repository.
  */
 async function effectsOf(data: string, allowsIncomplete: boolean): Promise<readonly string[]> {
-  const { Repository, Drill } = (await callOperator(data, 'GetStatus', {})).Backup;
+  const { Repository, Drill, Abandoned } = (await callOperator(data, 'GetStatus', {})).Backup;
   if (Repository === undefined || Drill) throw new Failure('This server writes to no repository.');
   const { Backups } = await callOperator(data, 'ListBackups', {});
-  const record = Backups.findLast(({ Path, Status }) => Path === Repository && Status === 'Complete');
+  const record = Backups.findLast(
+    ({ Path, Status, Kind }) => Path === Repository && Status === 'Complete' && Kind === 'repository',
+  );
   const isInBucket = isBucketUrl(Repository);
   // Show no period for a bucket, whose record keeps the time of its first recovery point even after pruning.
   const period = record === undefined || isInBucket ? '' : `, from ${record.Created} until now`;
@@ -30,6 +32,10 @@ async function effectsOf(data: string, allowsIncomplete: boolean): Promise<reado
     allowsIncomplete
       ? 'It does so even if the snapshot lacks content. The last good copy of a damaged key or object is then lost.'
       : 'If old and new content do not fit together, the old goes first, and no recovery point is complete until this ends.',
+    ...Abandoned.map(
+      ({ BackupId }) =>
+        `An abandoned history stays. To erase that too: lockholm backup delete ${BackupId} --yes`,
+    ),
     ...(isInBucket ? ['A bucket with versioning or a lock keeps the erased files as earlier versions.'] : []),
   ];
 }

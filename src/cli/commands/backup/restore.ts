@@ -3,8 +3,10 @@
  * prints the commands that start and promote the restored server. The restore itself is in
  * cli/restore/data-folder.ts.
  */
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { needsNewRepository } from '@lockholm/backup/inspect';
 import type { PendingRestore, RestoreResult } from '@lockholm/backup/restore';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { parseIsoDate } from '@lockholm/base/clock';
@@ -22,7 +24,7 @@ import {
   restoreDataFolder,
   showUnlistedHosts,
 } from '../../restore/data-folder.ts';
-import { PREDATES_THEFT } from '../../restore/promotion.ts';
+import { rollbackWarnings } from '../../restore/promotion.ts';
 import { installSealCommand } from '../../restore/seal-advice.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -256,7 +258,7 @@ function nextSteps(
 ): readonly string[] {
   // `generation` is the version of the seal that the backup needs. `isFinal` is true after `backup
   // hand-over`.
-  const { newestPoint, path, seal: generation, store, isFinal } = restore;
+  const { path, seal: generation, store, isFinal } = restore;
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
   const configFlag = config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`;
@@ -291,7 +293,7 @@ function nextSteps(
       : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It needs generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
-    ...(restore.predatesTheft ? [PREDATES_THEFT] : []),
+    ...rollbackWarnings(restore),
     '',
   ];
   const copyOut = [
@@ -303,10 +305,9 @@ function nextSteps(
   return [
     ...restored,
     ...(isFolderOfService(options) ? [] : copyOut),
-    ...(newestPoint === null
+    ...(needsNewRepository(restore)
       ? [
-          'This is a point-in-time restore: revoked access and destroyed keys are back, and later keys and locks are gone.',
-          'To keep it, stop the old server, start this one with a new repository (docs/operations/recovery.md#go-back-to-an-earlier-time), and run:',
+          'To keep it, stop the old server, start this one with a new repository (docs/reference/backup.md#when-a-restore-needs-a-new-repository), and run:',
           ...prepare,
           recover,
         ]

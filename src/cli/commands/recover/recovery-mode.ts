@@ -126,9 +126,7 @@ const keepSingleServer = (data: string): Step => ({
     const { acceptRolledBackData } = await import('@lockholm/backup/restore');
     using _owner = actAsOwner(data);
     await acceptRolledBackData(data);
-    printNotice(
-      `Create a new repository with lockholm backup init, restart the server with it, and then run: ${configuredCommandLine(data, 'recover')}`,
-    );
+    printNotice(`Restart the server, and then run: ${configuredCommandLine(data, 'recover')}`);
     return false;
   },
 });

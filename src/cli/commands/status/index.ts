@@ -193,6 +193,10 @@ function backupText({ Backup }: Status): readonly string[] {
       : [
           `space for re-encryption and migrations: ${readableSize(Backup.BulkSpace)} (docs/reference/backup.md#storage-space)`,
         ]),
+    ...Backup.Abandoned.flatMap(({ BackupId, Time }) => [
+      `keeps the history that a rollback has abandoned: restore or retrieve from it with --at ${Time}`,
+      `  once you need nothing from it: lockholm backup delete ${BackupId} --yes`,
+    ]),
     ...NotBackedUp.map((what) => `in no backup: ${what}`),
   ];
 }

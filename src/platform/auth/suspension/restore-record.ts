@@ -50,8 +50,11 @@ export interface RestoreRecord extends RestoreOrigin {
   readonly isRetentionUnknown?: true;
   /** `rolled-back` means that later changes may be lost, even if the newest recovery point was restored. */
   readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
-  /** Set if a `rolled-back` server continues the repository at `newestPoint`, as an `up-to-date` one does. */
-  readonly isContinued?: true;
+  /**
+   * The hash of the repository's last recovery point at the promotion, if the server continues that repository.
+   * Releases up to 0.10.0 did not set it: they continued `newestPoint`, and only if `up-to-date`.
+   */
+  readonly follows?: string;
 }
 
 export const restoreTable = settingTable.as<RestoreRecord>();

@@ -1,0 +1,60 @@
+/** One repository through losses and rollbacks. `TEST_SEED` chooses another random walk. */
+
+import assert from 'node:assert/strict';
+import { cp } from 'node:fs/promises';
+import { test } from 'node:test';
+import { succeeded } from '../support/any-service.ts';
+import { startSeaweedFs } from '../support/buckets.ts';
+import { lockholm } from '../support/command-line.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { rounds } from '../support/random.ts';
+import { goBack, walkThroughHistories } from './histories.ts';
+import { startSite } from './site.ts';
+
+const seed = process.env.TEST_SEED ?? '1';
+
+test('a rollback stops the old server, and keeps its last state until the operator deletes that', async () => {
+  await using site = await startSite();
+  const { kms, s3, path } = site;
+  const run = async (...words: string[]) => {
+    const { code, stdout, stderr } = await lockholm([...words, '--data', path('data')]);
+    assert.equal(code, 0, stderr);
+    return stdout;
+  };
+  const { KeyId } = (await kms('CreateKey')).KeyMetadata;
+  const before = await site.saved();
+  succeeded(await s3('PUT', '/files/later', { body: 'only in the abandoned history' }));
+  await site.saved();
+  await site.server().stop();
+  await cp(path('data'), path('old'), { recursive: true, filter: (name) => !name.endsWith('.sock') });
+  await site.use('data');
+  await goBack(site, before);
+  assert.equal((await s3('GET', '/files/later')).status, 404);
+  await assert.rejects(site.start('old'), /Another server has replaced it/);
+
+  await site.operator('PruneBackup');
+  const [, time = '', id = ''] =
+    /--at (\S+)\n.*lockholm backup delete (\S+) --yes/.exec(await run('status')) ?? [];
+  assert.match(await run('backup', 'list'), new RegExp(`${id} +abandoned`));
+  assert.ok((await run('custody', 'report', '--key-id', KeyId, '--json')).includes(id));
+  assert.match(await run('backup', 'verify', path('repo')), /\S/);
+  await assert.rejects(site.operator('DeleteBackup', { BackupId: id, Gone: true }), /Leave out --gone/);
+
+  await goBack(site, Date.parse(time));
+  assert.equal(succeeded(await s3('GET', '/files/later')), 'only in the abandoned history');
+  await run('backup', 'delete', id, '--yes');
+  await assert.rejects(site.restore('gone', Date.parse(time)), /has no recovery point up to/);
+});
+
+test('every retained time of a folder restores to the state of the model', async () => {
+  await using site = await startSite();
+  await walkThroughHistories(site, `folder ${seed}`, rounds(40));
+});
+
+test('every retained time of a bucket restores to the state of the model', async (t) => {
+  await requirePrograms('weed');
+  const store = await startSeaweedFs();
+  t.after(() => store.stop());
+  await using site = await startSite([], store.newPrefix());
+  await walkThroughHistories(site, `bucket ${seed}`, rounds(25));
+});
