@@ -1,4 +1,4 @@
-/** One repository through losses and rollbacks. `TEST_SEED` chooses another random walk. */
+/** One repository through losses and rollbacks. `FUZZ_SEED` chooses another random walk. */
 
 import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
@@ -11,7 +11,7 @@ import { rounds } from '../support/random.ts';
 import { goBack, walkThroughHistories } from './histories.ts';
 import { startSite } from './site.ts';
 
-const seed = process.env.TEST_SEED ?? '1';
+const seed = process.env.FUZZ_SEED ?? '1';
 
 test('a rollback stops the old server, and keeps its last state until the operator deletes that', async () => {
   await using site = await startSite();

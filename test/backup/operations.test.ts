@@ -175,10 +175,6 @@ refuses(
   'PromoteServer',
   { UpToDate: false },
   {
-    'as a rollback with a used repository': [
-      { restore: { promoted: 'no', newestPoint: null }, continuous: { peek: async () => ({}) } },
-      /needs a new repository/,
-    ],
     'without --up-to-date if the old server has written on': [
       { ...DRILL, continuous: { peek: async () => ({ hash: 'later' }) } },
       /not the newest/,

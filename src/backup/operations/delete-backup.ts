@@ -15,7 +15,7 @@ import { backupId, backupShape, requireBackup, toBackupDescription } from './des
  * Deletes a backup's files but keeps its record, because the custody report needs to list what the backup
  * contained.
  */
-export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }: BackupParts) =>
+export const deleteBackup = (parts: BackupParts) =>
   operatorOperation({
     name: 'DeleteBackup',
     input: structure(
@@ -30,7 +30,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }:
     readOnly: false,
     approval: {
       async describe({ BackupId, Gone }) {
-        const backup = `backup ${BackupId} of ${isoTime((await requireBackup(rows, BackupId)).value.created)}`;
+        const backup = `backup ${BackupId} of ${isoTime((await requireBackup(parts.rows, BackupId)).value.created)}`;
         const effect = Gone
           ? `Declare that no copy of ${backup} is left. Custody reports will rely on that.`
           : `Remove the files of ${backup}. Data that exists only there is lost.`;
@@ -39,6 +39,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }:
     },
     audit: ['BackupId', 'Gone'],
     async run({ BackupId, Gone = false }, call) {
+      const { rows, suspension } = parts;
       const stored = await requireBackup(rows, BackupId);
       if (stored.value.status !== 'Complete')
         throw validationError(
@@ -47,18 +48,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension, lastCopies }:
       // A restored server counts as a restore drill until it is promoted to production.
       if (!suspension.serverAllows('production'))
         throw validationError('A restored server deletes no backup until it is promoted.');
-      const { abandoned, kind } = stored.value;
-      const repository = abandoned?.repository ?? BackupId;
-      const isInUse =
-        kind === 'repository' &&
-        (repository === continuous?.state.id || (stored.value.path === path && !continuous?.state.id));
-      if (isInUse && abandoned === undefined)
-        throw validationError(
-          'The server writes to this repository. To erase its past: lockholm backup prune --now',
-        );
-      if (isInUse && Gone) throw validationError('The repository still has this history. Leave out --gone.');
-      if (isInUse && abandoned) await removeAbandoned(abandoned, continuous?.writer);
-      else if (!Gone) await removeFiles(stored.value, lastCopies);
+      await removeFiles(stored.value, Gone, parts);
       // A storage provider may keep its copy, so the deletion counts only as declared, and the custody report
       // still lists the backup.
       const how = Gone || stored.value.provider !== undefined ? 'declared' : 'removed';
@@ -83,12 +73,28 @@ async function requireNoLastCopy(lastCopies: LastCopies, id: string): Promise<vo
   if (advice !== undefined) throw validationError(`Backup ${id} was not deleted. ${advice}`);
 }
 
-async function removeFiles(record: BackupRecord, lastCopies: LastCopies): Promise<void> {
-  if (record.abandoned)
+/** Removes a backup's files, unless `isGone`. Rejects if the server still uses them. */
+async function removeFiles(
+  record: BackupRecord,
+  isGone: boolean,
+  { path, continuous, lastCopies }: BackupParts,
+): Promise<void> {
+  const { abandoned, kind } = record;
+  const repository = abandoned?.repository ?? record.id;
+  const openId = continuous?.state.id;
+  const isInUse = kind === 'repository' && (openId ? repository === openId : record.path === path);
+  if (isInUse && abandoned === undefined)
     throw validationError(
-      `This history is part of a former repository. Delete that: lockholm backup delete ${record.abandoned.repository} --yes`,
+      'The server writes to this repository. To erase its past: lockholm backup prune --now',
     );
-  if (record.kind === 'repository') await requireNoLastCopy(lastCopies, record.id);
+  if (isInUse && isGone) throw validationError('The repository still has this history. Leave out --gone.');
+  if (isInUse && abandoned) return removeAbandoned(abandoned, continuous?.writer);
+  if (isGone) return;
+  if (abandoned)
+    throw validationError(
+      `This history is part of a former repository. Delete that: lockholm backup delete ${repository} --yes`,
+    );
+  if (kind === 'repository') await requireNoLastCopy(lastCopies, repository);
   await removeBackup(record).catch(explainFailure);
 }
 

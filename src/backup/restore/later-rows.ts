@@ -18,18 +18,26 @@ export async function* readLaterStates(
 ): AsyncGenerator<Row | undefined> {
   for (let number = point.number + 1; (await repository.size(pointName(number))) !== undefined; number++)
     try {
-      const later = await openArchive<RecoveryPoint>(repository, pointName(number));
-      const { hasChanges } = later.summary;
-      const archive = hasChanges ? later : await openArchive(repository, snapshotName(later.summary));
-      let isAbsent = !hasChanges;
-      for await (const [head, body] of readRecords(repository, archive)) {
-        if (head[0] !== 'row' || head[1] !== ref.table || head[2] !== ref.id) continue;
-        const row = rowOfRecord(head, body);
-        isAbsent = false;
-        if (!row.isDamaged) yield row.version === 0 ? undefined : row;
-      }
-      if (isAbsent) yield undefined;
+      yield* readStates(repository, pointName(number), ref);
     } catch (error) {
       if (!(error instanceof BackupError && ['damaged', 'seal'].includes(error.code))) throw error;
     }
+}
+
+async function* readStates(
+  repository: Repository,
+  name: string,
+  ref: RowRef,
+): AsyncGenerator<Row | undefined> {
+  const point = await openArchive<RecoveryPoint>(repository, name);
+  const { hasChanges } = point.summary;
+  const archive = hasChanges ? point : await openArchive(repository, snapshotName(point.summary));
+  let isAbsent = !hasChanges;
+  for await (const [head, body] of readRecords(repository, archive)) {
+    if (head[0] !== 'row' || head[1] !== ref.table || head[2] !== ref.id) continue;
+    const row = rowOfRecord(head, body);
+    isAbsent = false;
+    if (!row.isDamaged) yield row.version === 0 ? undefined : row;
+  }
+  if (isAbsent) yield undefined;
 }
