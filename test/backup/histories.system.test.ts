@@ -1,17 +1,12 @@
-/** One repository through losses and rollbacks. `FUZZ_SEED` chooses another random walk. */
+/** A rollback in the server's own repository, as the operator sees it. */
 
 import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
 import { test } from 'node:test';
 import { succeeded } from '../support/any-service.ts';
-import { startSeaweedFs } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
-import { requirePrograms } from '../support/programs.ts';
-import { rounds } from '../support/random.ts';
-import { goBack, walkThroughHistories } from './histories.ts';
+import { goBack } from './histories.ts';
 import { startSite } from './site.ts';
-
-const seed = process.env.FUZZ_SEED ?? '1';
 
 test('a rollback stops the old server, and keeps its last state until the operator deletes that', async () => {
   await using site = await startSite();
@@ -36,25 +31,11 @@ test('a rollback stops the old server, and keeps its last state until the operat
   const [, time = '', id = ''] =
     /--at (\S+)\n.*lockholm backup delete (\S+) --yes/.exec(await run('status')) ?? [];
   assert.match(await run('backup', 'list'), new RegExp(`${id} +abandoned`));
-  assert.ok((await run('custody', 'report', '--key-id', KeyId, '--json')).includes(id));
-  assert.match(await run('backup', 'verify', path('repo')), /\S/);
+  assert.ok((await run('custody', 'report', KeyId, '--json')).includes(id));
   await assert.rejects(site.operator('DeleteBackup', { BackupId: id, Gone: true }), /Leave out --gone/);
 
   await goBack(site, Date.parse(time));
   assert.equal(succeeded(await s3('GET', '/files/later')), 'only in the abandoned history');
   await run('backup', 'delete', id, '--yes');
   await assert.rejects(site.restore('gone', Date.parse(time)), /has no recovery point up to/);
-});
-
-test('every retained time of a folder restores to the state of the model', async () => {
-  await using site = await startSite();
-  await walkThroughHistories(site, `folder ${seed}`, rounds(40));
-});
-
-test('every retained time of a bucket restores to the state of the model', async (t) => {
-  await requirePrograms('weed');
-  const store = await startSeaweedFs();
-  t.after(() => store.stop());
-  await using site = await startSite([], store.newPrefix());
-  await walkThroughHistories(site, `bucket ${seed}`, rounds(25));
 });

@@ -13,6 +13,7 @@ const LONG_FILES = [
   'test/backup/bucket.system.test.ts',
   'test/backup/damaged-content.system.test.ts',
   'test/backup/damaged-volumes.system.test.ts',
+  'test/backup/histories-walk.system.test.ts',
   'test/backup/last-copies.system.test.ts',
   'test/backup/lost-files/certificates-and-seal.system.test.ts',
   'test/backup/lost-files/checks.system.test.ts',
