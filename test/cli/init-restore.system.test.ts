@@ -155,7 +155,7 @@ test('data that has survived is never replaced', async () => {
   assert.match(await run('init --folder server --restore safe --from run', 2), /has data/);
 });
 
-test('with --at, the printed commands go back in time, and continue in a new repository', async () => {
+test('with --at, the printed commands go back in time, and continue the repository', async () => {
   const time = new Date().toISOString();
   await run('key create later');
   await stop();
@@ -180,6 +180,7 @@ test('with --at, the printed commands go back in time, and continue in a new rep
   const keys = await run('key list');
   assert.match(keys, /papers/);
   assert.doesNotMatch(keys, /later/);
+  assert.match(await run('backup list'), new RegExp(` abandoned .* ${at('backup')}\n`));
 });
 
 test('with --stolen, the restore stops for each approval of the custodians, and creates no access key', async () => {
@@ -217,7 +218,7 @@ test('a restore reports expired certificates and exits with 3, until they are re
   const copies = { 'tls-cert': cert, 'tls-key': key, 'backup-ca': cert };
   for (const [name, text] of Object.entries(copies)) writeFileSync(at(`safe/${name}`), text);
   rmSync(at('roots.pem'));
-  const restore = `init --folder server --restore safe --backup backup-restored-1 --tls off --tls-cert ${at('cert.pem')} --tls-key ${at('key.pem')}`;
+  const restore = `init --folder server --restore safe --backup backup --tls off --tls-cert ${at('cert.pem')} --tls-key ${at('key.pem')}`;
   assert.match(await run(`${restore} --dry-run`, 3), /cert\.pem.* expired/);
   const printed = await run(restore, 3);
   assert.match(printed, /Restored the state/);

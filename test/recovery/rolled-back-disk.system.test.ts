@@ -65,7 +65,9 @@ test('the server enters recovery mode, and one command rolls it forward', async 
   await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
   await (await startInRecoveryMode(data, args)).stop();
-  await cp(data, join(folder, 'kept'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
+  for (const copy of ['kept', 'continuing'])
+    await cp(data, join(folder, copy), { recursive: true, filter: (path) => !path.endsWith('.sock') });
+  await cp(repository, join(folder, 'continued-repository'), { recursive: true });
   // This start finds the stored recovery mode.
   const held = started.adopt(await startInRecoveryMode(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
@@ -108,6 +110,17 @@ test('a new repository does not end recovery mode, and keeping the state suspend
     /check that --backup/,
   );
   assert.ok(!isInRecoveryMode(data), 'a start with the former repository records no recovery mode');
+});
+
+test('a kept state continues its repository, which keeps the later state', async (t) => {
+  const data = join(folder, 'continuing');
+  const kept = await lockholm(['recover', '--keep', '--yes', '--data', data]);
+  assert.match(kept.stderr, /Restart the server, and then run: lockholm recover/);
+  const server = await startProcess({ data, args: ['--backup', join(folder, 'continued-repository')] });
+  t.after(server.stop);
+  const { code, stderr } = await lockholm(['recover', '--yes', '--resume', '--data', data]);
+  assert.equal(code, 0, stderr);
+  assert.equal((await callOperator(data, 'GetStatus', {})).Backup.Abandoned.length, 1);
 });
 
 test('a planted restore.json accepts no old row, and does not remove the custodians', async () => {
@@ -172,8 +185,10 @@ test('if the server has made changes of its own meanwhile, the accounts stay sus
     open.stop(),
   );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
-  assert.match(stderr, /LOST: 1 changes to keys or permissions.*needs a new repository/s);
+  assert.match(stderr, /LOST: 1 changes to keys or permissions.*The server is promoted\./s);
   assert.match(stdout, /later changes are lost/);
+  const { SuspendedAccounts, Abandoned } = (await callOperator(data, 'GetStatus', {})).Backup;
+  assert.deepEqual([SuspendedAccounts, Abandoned], [['000000000000'], []]);
 });
 
 test('after a copy has run on another machine, one command brings the original back with the changes of both', async () => {

@@ -192,9 +192,9 @@ async function openAbandoned(
   snapshots: readonly KnownSnapshot[],
 ): Promise<AbandonedHistories> {
   const { source } = parts;
-  const { time, isRecovery } = source.lastRestore?.() ?? {};
-  // A time after the newest recovery point has restored that point, and so abandons nothing.
-  if (head !== undefined && isAbandonedBy(source, head) && (isRecovery || head.time !== time))
+  const { time, isKept } = source.lastRestore?.() ?? {};
+  // A restore of the newest recovery point abandons nothing, even if it counts as a rollback.
+  if (head !== undefined && isAbandonedBy(source, head) && (isKept || head.time !== time))
     await keepAbandoned(repository, source, head, snapshots);
   const abandoned = new AbandonedHistories(repository, id);
   await abandoned.load(parts);

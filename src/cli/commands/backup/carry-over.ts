@@ -5,7 +5,6 @@
  */
 
 import { resolve } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   bucketRepository,
   carryOver,
@@ -17,10 +16,8 @@ import { actAsOwner } from '@lockholm/base/files/folder-owner';
 import { printable } from '@lockholm/base/text/printable';
 import { BucketClient } from '@lockholm/platform/bucket/client';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
-import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command, CommandUnknownOpts } from 'commander';
 import { commandLine } from '../../client/command-line.ts';
-import { callOperator } from '../../client/operator-client.ts';
 import { type Flags, withDataFolder } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { announceOutage } from '../../terminal/outage.ts';
@@ -35,10 +32,7 @@ import {
   openClient,
   settingFlags,
 } from './bucket.ts';
-
-/** How long the server gets to examine its data, or to find the files. It looks every five seconds. */
-const ADOPTION_MS = 60_000;
-const POLL_MS = 500;
+import { awaitLastCopies, SEARCH_IS_INCOMPLETE, SEARCH_MS } from './last-copy-search.ts';
 
 /** The setting that each flag replaces for the source. */
 const SOURCE_FLAGS = {
@@ -74,7 +68,7 @@ export function registerCarryOver(backup: Command, settings: BackupSettings): vo
     )
     .addHelpText('after', '\nExit code 3: a last copy is still left behind, or the server cannot tell yet.')
     .action(async (from, to, { data }, self) => {
-      const { Repository, Copies, Advice } = await awaitList(data, () => true);
+      const { Repository, Copies, Advice } = (await awaitLastCopies(data, SEARCH_MS)) ?? failAsUnknown();
       if (Advice === undefined) return print('No last copy is left behind.');
       if (Repository !== (isBucketUrl(to) ? to : resolve(to)))
         throw new Failure(
@@ -113,29 +107,15 @@ async function openSource(from: string, command: CommandUnknownOpts, settings: B
     : folderRepository(from);
 }
 
-type Listed = OperatorOutput<'ListLastCopies'>;
-
-/**
- * Returns the list of last copies once `isSettled` accepts it, or the time is up. Rejects with Failure if the
- * list is empty only because the server has not examined all its data.
- */
-async function awaitList(data: string, isSettled: (listed: Listed) => boolean): Promise<Listed> {
-  for (const end = performance.now() + ADOPTION_MS; ; await delay(POLL_MS)) {
-    const listed = await callOperator(data, 'ListLastCopies', {});
-    const isUnknown = listed.IsIncomplete && listed.Advice === undefined;
-    const isLate = performance.now() >= end;
-    if (!isUnknown && (isLate || isSettled(listed))) return listed;
-    if (isLate)
-      throw new Failure(
-        'The server has not copied all its data to its repository yet, so it cannot tell whether a last copy is left behind. Keep the former repository, and repeat this command later.',
-        EXIT_INCOMPLETE,
-      );
-  }
+function failAsUnknown(): never {
+  throw new Failure(SEARCH_IS_INCOMPLETE, EXIT_INCOMPLETE);
 }
 
 /** Waits until the server has found the copies with these ids, and reports those that are still left. */
 async function showOutcome(data: string, awaited: ReadonlySet<string>): Promise<void> {
-  const left = await awaitList(data, ({ Copies }) => !Copies.some(({ Id }) => awaited.has(Id)));
+  const left =
+    (await awaitLastCopies(data, SEARCH_MS, ({ Copies }) => !Copies.some(({ Id }) => awaited.has(Id)))) ??
+    failAsUnknown();
   if (left.Advice === undefined)
     return print('No last copy is left behind. lockholm status shows how to restore the data.');
   if (left.Copies.some(({ Kind }) => Kind === 'content'))

@@ -22,11 +22,10 @@ import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { describeLockedKeyStores } from '../../restore/promotion.ts';
 import { type ManualStep, manualStep } from '../../restore/step.ts';
 import { describeUnfinishedRestore } from '../../restore/stolen-progress.ts';
+import { awaitLastCopies, SEARCH_IS_INCOMPLETE } from './last-copy-search.ts';
 
 /** How long HSMs that unlock automatically get to start. */
 const HSM_START_MS = 20_000;
-/** How long the server gets to examine its data. It looks every five seconds. */
-const SEARCH_MS = 30_000;
 const POLL_MS = 500;
 
 export interface RemainingStep extends ManualStep {
@@ -49,20 +48,10 @@ export async function findRemainingSteps(data: string): Promise<readonly Remaini
   ];
 }
 
-/** Waits briefly until the server can tell whether a last copy is left behind. */
-export async function awaitLastCopySearch(data: string): Promise<void> {
-  for (const end = performance.now() + SEARCH_MS; performance.now() < end; await delay(POLL_MS)) {
-    const { Advice, IsIncomplete } = await callOperator(data, 'ListLastCopies', {});
-    if (Advice !== undefined || !IsIncomplete) return;
-  }
-}
-
-export async function findLastCopySteps(data: string): Promise<readonly RemainingStep[]> {
-  const { Advice, IsIncomplete } = await callOperator(data, 'ListLastCopies', {});
-  if (Advice !== undefined) return [manualStep(printable(Advice))];
-  const unknown =
-    'The server has not copied all its data to its repository yet, so it cannot tell whether a last copy is left behind. Keep the former repository.';
-  return IsIncomplete ? [manualStep(unknown)] : [];
+/** Waits up to `limitMs` for the server to tell whether a last copy is left behind. */
+export async function findLastCopySteps(data: string, limitMs = 0): Promise<readonly RemainingStep[]> {
+  const { Advice } = (await awaitLastCopies(data, limitMs)) ?? { Advice: SEARCH_IS_INCOMPLETE };
+  return Advice === undefined ? [] : [manualStep(printable(Advice))];
 }
 
 /** Waits briefly for the key stores that need nobody to unlock them. */

@@ -18,9 +18,9 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { terminal } from '../../terminal/prompt.ts';
 import { addBucketOptions, addSealOptions, type BackupSettings, givenShares } from '../backup/bucket.ts';
 import type { RunDrill } from '../backup/drill.ts';
+import { SEARCH_MS } from '../backup/last-copy-search.ts';
 import {
   awaitAutomaticUnlock,
-  awaitLastCopySearch,
   findLastCopySteps,
   findRemainingSteps,
   type RemainingStep,
@@ -86,8 +86,7 @@ export function registerRecover(program: Command, settings: BackupSettings, runD
     for (const step of remaining) showStep(step, options);
     if (drill !== undefined && options.request === undefined) await apply([drill]);
     // The server looks for last copies while it fills a new repository, so ask as late as possible.
-    await awaitLastCopySearch(data);
-    const lastCopies = await findLastCopySteps(data);
+    const lastCopies = await findLastCopySteps(data, SEARCH_MS);
     for (const step of lastCopies) showStep(step, options);
     showResult(done, [...remaining, ...lastCopies], options);
   });
