@@ -20,7 +20,7 @@ export LC_ALL=C RSYNC_RSH='ssh -o BatchMode=yes -o ForwardAgent=no -o UpdateHost
 
 # The server keeps writing, so each part is fetched before the files that it names. The markers of pruning
 # come last, so that verifying notices if the server has removed what these recovery points need.
-parts=(end points content 'repository.json snapshots ranges files clusters removing retired' 'start thinned')
+parts=(end points content 'repository.json snapshots ranges files clusters removing retired' 'start thinned abandoned')
 run_pattern='[0-9]*T[0-9]*Z'
 
 fail() {

@@ -113,7 +113,9 @@ export async function backupStatus({
       'the seal, the credentials file, settings such as paths and listeners, unlock codes, and HSMs on other machines',
     ],
     Abandoned: records.flatMap(({ id, value: { abandoned, status, completed = 0 } }) =>
-      abandoned && status === 'Complete' ? { BackupId: id, Time: new Date(completed).toISOString() } : [],
+      abandoned && abandoned.repository === continuous?.state.id && status === 'Complete'
+        ? { BackupId: id, Time: new Date(completed).toISOString() }
+        : [],
     ),
     Drill: !suspension.serverAllows('production'),
     SuspendedAccounts: suspension.accountsIn('restored'),

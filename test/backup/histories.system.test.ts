@@ -1,12 +1,14 @@
 /** A rollback in the server's own repository, as the operator sees it. */
 
 import assert from 'node:assert/strict';
-import { cp } from 'node:fs/promises';
+import { cp, readdir, readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { goBack } from './histories.ts';
 import { startSite } from './site.ts';
+
+const PULL_SCRIPT = new URL('../../packaging/lockholm-pull.sh', import.meta.url);
 
 test('a rollback stops the old server, and keeps its last state until the operator deletes that', async () => {
   await using site = await startSite();
@@ -33,6 +35,10 @@ test('a rollback stops the old server, and keeps its last state until the operat
   assert.match(await run('backup', 'list'), new RegExp(`${id} +abandoned`));
   assert.ok((await run('custody', 'report', KeyId, '--json')).includes(id));
   await assert.rejects(site.operator('DeleteBackup', { BackupId: id, Gone: true }), /Leave out --gone/);
+
+  // An off-site backup has the history too.
+  const parts = /^parts=\((.*)\)$/m.exec(await readFile(PULL_SCRIPT, 'utf8'))?.[1]?.split(/[ ']+/) ?? [];
+  assert.deepEqual(new Set(await readdir(path('repo'))).difference(new Set(parts)), new Set(['partial']));
 
   await goBack(site, Date.parse(time));
   assert.equal(succeeded(await s3('GET', '/files/later')), 'only in the abandoned history');

@@ -5,7 +5,13 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { openGoodCopies } from '../../src/backup/copies/open.ts';
 import { listBackups } from '../../src/backup/record.ts';
-import { copyName, pointName, startName } from '../../src/backup/repository/repository.ts';
+import {
+  copyName,
+  pointName,
+  pointNumberOf,
+  startName,
+  thinnedName,
+} from '../../src/backup/repository/repository.ts';
 import { readLaterStates } from '../../src/backup/restore/later-rows.ts';
 import { planRestore } from '../../src/backup/restore/plan.ts';
 import { verifyRepository } from '../../src/backup/verify/repository.ts';
@@ -13,6 +19,8 @@ import { openSession } from '../../src/backup/write/session.ts';
 import { isAbandonedBy } from '../../src/backup/write/source.ts';
 import { removeSuperseded } from '../../src/backup/write/superseded.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
+import { accountTable } from '../../src/platform/auth/accounts.ts';
+import { StoreError } from '../../src/platform/database/contract.ts';
 import { waitFor } from '../support/polling.ts';
 import { authenticator, ignore, memoryRows, memoryServer, rowOf } from './in-memory.ts';
 
@@ -191,4 +199,73 @@ test('the later states of a row include the rollback', async () => {
     );
   assert.deepEqual(await statesOf('a'), ['{"is":"abandoned"}', '{"is":"restored"}']);
   assert.deepEqual(await statesOf('later'), ['{}', undefined]);
+});
+
+test('pruning keeps the image of an HSM that a rollback has taken up again', async () => {
+  const { repository, files, source, state, commits, promote, write, maintain } = await rollBack();
+  const useImage = async (copy: string) => {
+    await repository.copy(copy, Buffer.from('image'));
+    const images = [{ clusterId: 'cluster', copy, created: 0, content: {} }];
+    source.clusters = { ...source.clusters, take: async () => ({ images, stale: [] }) as never };
+  };
+  // The old server takes a snapshot with a newer image.
+  const { lastRestore } = source;
+  [state.timeline, source.lastRestore] = ['', () => undefined];
+  commits.push(...Array.from({ length: 4 }, (_, id) => rowOf('account', {}, `more${id}`)));
+  const old = await promote();
+  await useImage('clusters/000000000003-newer');
+  await write(true);
+  state.time += 5 * DAY_MS;
+  Object.assign(source, { lastRestore });
+  state.timeline = 'rollback';
+  await useImage('clusters/000000000001-restored');
+  await promote(old.writer.head?.hash);
+  await write();
+  state.time += 3 * DAY_MS;
+  await maintain(false);
+  assert.deepEqual([files.has(pointName(1)), files.has('clusters/000000000001-restored')], [false, true]);
+});
+
+test('a history that began with a rollback counts as having every key that there ever was', async () => {
+  const { source, state, promote, write } = await rollBack();
+  await source.rows.commit(accountTable.insert('0', { id: '0', created: 1 } as never));
+  const session = await promote();
+  await write();
+  await write(true);
+  state.timeline = 'undone';
+  await promote(session.writer.head?.hash);
+  const records = (await listBackups(source.rows)).filter(({ value }) => value.abandoned);
+  assert.deepEqual(
+    records.map(({ value }) => value.created),
+    [2 * MINUTE_MS, 1],
+  );
+});
+
+test('the backup continues if the record of a history is on a corrupt page', async () => {
+  const { source, promote, write } = await rollBack();
+  const { get } = source.rows;
+  const corrupt = new StoreError('corrupt', 'page');
+  source.rows.get = (table, id) => (id.includes('abandoned') ? Promise.reject(corrupt) : get(table, id));
+  await promote();
+  assert.equal((await write()).number, 3);
+});
+
+test('damage in a kept history names the command that lets pruning resume', async () => {
+  const { files, promote, write, maintain } = await rollBack();
+  const session = await promote();
+  await write();
+  await maintain(true);
+  files.set(pointName(1), Buffer.from('damaged'));
+  await assert.rejects(maintain(true), { code: 'damaged' });
+  assert.match(session.describe().pruningStopped ?? '', /damaged.*lockholm backup delete repo-abandoned-2/);
+});
+
+test('objects that a full repository removed before the rollback are no damage', async () => {
+  const { repository, files, promote, write, maintain } = await rollBack();
+  for (const name of await repository.list('ranges')) if (pointNumberOf(name) === 1) files.delete(name);
+  files.set(thinnedName(2), Buffer.alloc(0));
+  await promote();
+  await write();
+  await maintain(true);
+  assert.deepEqual((await verifyRepository(repository)).damage, []);
 });

@@ -32,7 +32,7 @@ export interface PointRange {
 }
 
 const MARKERS = 'abandoned';
-const ARCHIVES = /^(?:points|snapshots)\//;
+const HIDDEN_FOLDERS = /^(?:points|snapshots|thinned)\//;
 
 /** A running server writes a recovery point at this interval, so a point stands for the time until then. */
 const POINT_INTERVAL_MS = 60_000;
@@ -59,7 +59,7 @@ export function isInRanges(name: string, ranges: readonly PointRange[]): boolean
  * same in every history that has it.
  */
 function viewOf(repository: Repository, range: PointRange): Repository {
-  const isShown = (name: string): boolean => !ARCHIVES.test(name) || isInRanges(name, [range]);
+  const isShown = (name: string): boolean => !HIDDEN_FOLDERS.test(name) || isInRanges(name, [range]);
   return {
     ...repository,
     list: async (folder) => (await repository.list(folder)).filter(isShown),
@@ -79,7 +79,6 @@ export function abandonedView(repository: Repository, range: PointRange): Reposi
   const markers = new Map([
     ['start', [startName(range.first)]],
     ['end', [endName(range.last)]],
-    ['thinned', []],
     [MARKERS, []],
   ]);
   return { ...view, list: async (folder) => markers.get(folder) ?? view.list(folder) };

@@ -17,7 +17,7 @@ import { type VerifyResult, verifyRepository } from './repository.ts';
 
 type Progress = (bytes: number) => void;
 
-const NUMBERED = /^(?:points|snapshots|content|ranges|clusters|start|end)\/\d{12}/;
+const NUMBERED = /^(?:points|snapshots|content|ranges|clusters|start|end|abandoned)\/\d{12}/;
 const MAX_NAMED = 1000;
 
 /**

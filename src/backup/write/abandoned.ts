@@ -6,6 +6,7 @@
  */
 
 import { CAPTURES_FOLDER } from '@lockholm/keys/volume-host/layout';
+import { listAccounts } from '@lockholm/platform/auth/accounts';
 import { ignoreDamage } from '../errors.ts';
 import { type BackupRecord, getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import { openArchive, openRecoveryPoint, readRecords } from '../repository/archive.ts';
@@ -18,6 +19,7 @@ import { baseOfCopy } from '../volumes/capture.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { SessionParts } from './rollback-check.ts';
 import type { BackupSource } from './source.ts';
+import { ignoreIfCorrupt } from './source.ts';
 import { isOfEarlierSeal } from './verify-macs.ts';
 
 const recordIdOf = (repository: string, { last }: PointRange): string => `${repository}-abandoned-${last}`;
@@ -40,8 +42,12 @@ export async function keepAbandoned(
   const captures = await findCaptures(repository, range);
   await repository.copy(abandonedName(range), Buffer.from([...captures].join('\n')));
   // The restored record lacks what the abandoned points have added to the repository.
-  if ((await getBackup(source.rows, head.repository)) !== undefined)
-    await updateBackup(source.rows, head.repository, (known) => withPoint(known as BackupRecord, head));
+  await addToRecord(source, head).catch(ignoreIfCorrupt(source));
+}
+
+async function addToRecord({ rows }: BackupSource, head: RecoveryPoint): Promise<void> {
+  const stored = await getBackup(rows, head.repository);
+  if (stored) await updateBackup(rows, head.repository, (known = stored.value) => withPoint(known, head));
 }
 
 /** Returns the ids of the full captures of volumes that a range of recovery points has. */
@@ -77,10 +83,7 @@ export class AbandonedHistories {
       const name = abandonedName(range);
       await readCopy(this.#repository, name, (chunk) => chunks.push(chunk)).catch(ignoreDamage);
       this.#captures.set(name, new Set(Buffer.concat(chunks).toString().split('\n')));
-      const id = recordIdOf(this.#id, range);
-      if ((await getBackup(parts.source.rows, id))?.value.status === 'Complete') continue;
-      const record = await this.#describe(id, range, parts);
-      await updateBackup(parts.source.rows, id, () => record);
+      await this.#record(range, parts).catch(ignoreIfCorrupt(parts.source));
     }
   }
 
@@ -107,12 +110,24 @@ export class AbandonedHistories {
     for (const range of await listAbandoned(this.#repository)) {
       const point = range.first < kept.number ? await readPoint(this.#repository, range.last) : undefined;
       if (point !== undefined && isOfEarlierSeal(point, source))
-        return `an abandoned history is from before a rotation of the seal (once you need nothing from it: lockholm backup delete ${recordIdOf(this.#id, range)} --yes)`;
+        return `an abandoned history is from before a rotation of the seal (${this.#adviseDeletion(range)})`;
     }
     return undefined;
   }
 
-  async #describe(id: string, range: PointRange, { path, bucket, source }: SessionParts) {
+  /** Returns what to append to the message about a damaged file, which in a history never expires. */
+  async adviseOnDamage(file: string): Promise<string> {
+    const range = (await listAbandoned(this.#repository)).find((each) => isInRanges(file, [each]));
+    return range === undefined ? '' : `, in an abandoned history (${this.#adviseDeletion(range)})`;
+  }
+
+  #adviseDeletion(range: PointRange): string {
+    return `once you need nothing from it: lockholm backup delete ${recordIdOf(this.#id, range)} --yes`;
+  }
+
+  async #record(range: PointRange, { path, bucket, source }: SessionParts): Promise<void> {
+    const id = recordIdOf(this.#id, range);
+    if ((await getBackup(source.rows, id))?.value.status === 'Complete') return;
     const [first, last] = [
       await readPoint(this.#repository, range.first),
       await readPoint(this.#repository, range.last),
@@ -130,6 +145,10 @@ export class AbandonedHistories {
       ...(bucket && { provider: new URL(bucket.settings.endpoint).host }),
     };
     for (const point of [first, last]) if (point !== undefined) record = withPoint(record, point);
-    return first === undefined ? record : withoutPointsBefore(record, first);
+    if (first !== undefined) record = withoutPointsBefore(record, first);
+    // A history that began with a rollback has keys that the server's own history may have destroyed earlier.
+    const accounts = last?.historyFrom === undefined ? [] : await listAccounts(source.rows);
+    const created = accounts.reduce((time, account) => Math.min(time, account.created), record.created);
+    await updateBackup(source.rows, id, () => ({ ...record, created }));
   }
 }

@@ -12,7 +12,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
 import type { StoredImage } from '@lockholm/cloudhsm';
 import { ignoreConflict, retryConflicts } from '@lockholm/platform/database/conflict';
-import { isCorruption } from '@lockholm/platform/database/contract';
 import type { RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { BackupError, ignoreDamage } from '../errors.ts';
@@ -36,7 +35,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { numberedName, requireRepository } from '../repository/repository.ts';
 import { blockCopy, type Capture, isDifferential, Manifest } from '../volumes/capture.ts';
 import type { RecoveryPointWriter } from './recovery-point-writer.ts';
-import type { BackupSource } from './source.ts';
+import { type BackupSource, ignoreIfCorrupt } from './source.ts';
 
 const ROWS_PER_COMMIT = 200;
 
@@ -70,7 +69,9 @@ export class LastCopyTracker {
    */
   async begin(): Promise<void> {
     const { lastCopies, place } = this.#parts;
-    const former = await retryConflicts(() => this.#recordLeftBehind()).catch(this.#ignoreIfCorrupt);
+    const former = await retryConflicts(() => this.#recordLeftBehind()).catch(
+      ignoreIfCorrupt(this.#parts.source),
+    );
     if (former === undefined || former.repository === place.repository) return;
     await this.settleCopies();
     const lacking = [];
@@ -92,7 +93,7 @@ export class LastCopyTracker {
     const { repository, source } = this.#parts;
     const byCluster = new Map(known.map((image) => [image.clusterId, image]));
     const found: StoredImage[] = [];
-    for (const { value } of (await this.#listImages().catch(this.#ignoreIfCorrupt)) ?? []) {
+    for (const { value } of (await this.#listImages().catch(ignoreIfCorrupt(this.#parts.source))) ?? []) {
       const { id, image, isLeft } = value;
       if (image === undefined || !isNewerImage(image, byCluster.get(id), source.clock.now())) continue;
       if (!isLeft) {
@@ -219,11 +220,6 @@ export class LastCopyTracker {
     );
     return former;
   }
-
-  /** A handler for `catch`, because new changes must be saved even if the database is corrupt. */
-  readonly #ignoreIfCorrupt = (error: unknown): undefined => {
-    if (!isCorruption(error) && this.#parts.source.store.damage() === undefined) throw error;
-  };
 
   async #listImages(): Promise<readonly Stored<ImageRecord>[]> {
     const records = await listCopyRecords(this.#parts.source.rows);

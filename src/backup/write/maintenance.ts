@@ -350,7 +350,7 @@ async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
   const base = state.snapshots.findLast(isComplete);
   const time = source.clock.now();
   const until = time - days() * DAY_MS;
-  if (base === undefined || (await guard.check(time)) !== undefined) return false;
+  if (base === undefined || needsAllPoints(parts) || (await guard.check(time)) !== undefined) return false;
   if (state.snapshots.some((each) => each.number <= base.number && each.time > until)) return false;
   return removeSupersededContent(parts, base, { onlyComplete: true, until });
 }
@@ -518,7 +518,11 @@ async function pruneBefore(
     if (!(error instanceof FileDamage)) throw error;
     await requireRepository(pruner.repository);
     damage.add(error.file);
-    state.obstacle = { attempt: attemptId(parts, kept), reason: `the backup's ${printable(error.message)}` };
+    const advice = await abandoned.adviseOnDamage(error.file);
+    state.obstacle = {
+      attempt: attemptId(parts, kept),
+      reason: `the backup's ${printable(error.message)}${advice}`,
+    };
     throw error;
   });
   state.obstacle = undefined;

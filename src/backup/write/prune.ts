@@ -108,23 +108,30 @@ export async function requireSoleWriter(
 }
 
 /**
- * Returns a test for the numbered files that abandoned histories need. Their indexes then keep the copies. It
- * rejects with FileDamage if it cannot tell which images of HSMs a history needs.
+ * Returns a test for the files before `kept` that stay because of a rollback: those of abandoned histories,
+ * whose indexes then keep their copies, and the images of HSMs that a rollback has taken up again. It rejects
+ * with FileDamage if it cannot tell which images an abandoned history needs.
  */
-async function findAbandonedFiles(
+async function findSparedFiles(
   repository: Repository,
   kept: RecoveryPoint,
 ): Promise<(name: string) => boolean> {
   const ranges = (await listAbandoned(repository)).filter(({ first }) => first < kept.number);
-  // A disk that is briefly unmounted lists no marker.
+  const later = (await listNumbered(repository, 'snapshots')).filter(
+    (name) => pointNumberOf(name) > kept.number,
+  );
+  // A disk that is briefly unmounted lists nothing.
   await requireRepository(repository);
-  // An image keeps the number of the recovery point that first had it.
+  // An image keeps the number of the recovery point that first had it. Each history begins with a snapshot.
   const images = new Set<string>();
-  for (const name of ranges.map(({ first }) => pointName(first))) {
-    const { summary } = await openArchive<RecoveryPoint>(repository, name).catch(blameFile(name));
+  const addImages = async (name: string): Promise<void> => {
+    const { summary } = await openArchive<RecoveryPoint>(repository, name);
     for (const { copy } of summary.clusters) images.add(copy);
-  }
-  return (name) => images.has(name) || (!/^(?:start|thinned)\//.test(name) && isInRanges(name, ranges));
+  };
+  for (const name of ranges.map(({ first }) => pointName(first)))
+    await addImages(name).catch(blameFile(name));
+  for (const name of later) await addImages(name).catch(ignoreDamage);
+  return (name) => images.has(name) || (!name.startsWith('start/') && isInRanges(name, ranges));
 }
 
 /** Removes old recovery points and unused copies, while the writer continues to add points. */
@@ -185,12 +192,12 @@ export class Pruner {
     // The marker names the oldest retained point. If it does not fit, it is tried again after each removal.
     // Until then, the removed recovery points look like damage to a reader.
     const mark = () => putMarker(repository, startName(kept.number));
-    const isAbandoned = await findAbandonedFiles(repository, kept);
+    const isSpared = await findSparedFiles(repository, kept);
     let isMarked = await mark();
     const markAgain = async (): Promise<void> => {
       isMarked ||= await mark();
     };
-    await repository.removePointsBefore(kept, markAgain, isAbandoned);
+    await repository.removePointsBefore(kept, markAgain, isSpared);
     this.#usedWhilePruning = new Set();
     try {
       // After this wait, every earlier copy is in an index. Later copies are in `#usedWhilePruning`.

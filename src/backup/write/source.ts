@@ -9,6 +9,7 @@ import type { ClusterImages } from '@lockholm/cloudhsm';
 import type { EncodedEvent, ServerJournal } from '@lockholm/platform/audit/contract';
 import type { RestoreRecord } from '@lockholm/platform/auth/suspension/restore-record';
 import type { ReadSnapshot, Row, Store } from '@lockholm/platform/database/contract';
+import { isCorruption } from '@lockholm/platform/database/contract';
 import { macText } from '@lockholm/platform/database/row-content';
 import type { RowAuthenticator, Rows, Stored } from '@lockholm/platform/database/rows-contract';
 import type { FileRef, Table, Tables } from '@lockholm/platform/database/table';
@@ -155,3 +156,10 @@ export function isAbandonedBy({ lastRestore }: BackupSource, head: RecoveryPoint
   const restore = lastRestore?.();
   return restore?.newestPoint === null && head.timeline !== restore.id;
 }
+
+/** Returns a handler for `catch`, because new changes must be saved even if the database is corrupt. */
+export const ignoreIfCorrupt =
+  ({ store }: Pick<BackupSource, 'store'>) =>
+  (error: unknown): undefined => {
+    if (!isCorruption(error) && store.damage() === undefined) throw error;
+  };

@@ -99,7 +99,7 @@ test('after --keep, recover prints a command that brings back the later changes'
   await keepOlderDatabase();
   assert.equal((await site.run('backup init after-keep')).code, 0);
   assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
-  await restoresBackup((await site.run('recover')).output.replace('FORMER-REPOSITORY', 'backup'));
+  await restoresBackup((await site.run('recover')).output.replace('REPOSITORY', 'backup'));
   await site.readAll();
 });
 

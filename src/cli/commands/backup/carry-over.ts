@@ -32,7 +32,7 @@ import {
   openClient,
   settingFlags,
 } from './bucket.ts';
-import { awaitLastCopies, SEARCH_IS_INCOMPLETE, SEARCH_MS } from './last-copy-search.ts';
+import { awaitLastCopies, type Listed, SEARCH_IS_INCOMPLETE, SEARCH_MS } from './last-copy-search.ts';
 
 /** The setting that each flag replaces for the source. */
 const SOURCE_FLAGS = {
@@ -68,7 +68,7 @@ export function registerCarryOver(backup: Command, settings: BackupSettings): vo
     )
     .addHelpText('after', '\nExit code 3: a last copy is still left behind, or the server cannot tell yet.')
     .action(async (from, to, { data }, self) => {
-      const { Repository, Copies, Advice } = (await awaitLastCopies(data, SEARCH_MS)) ?? failAsUnknown();
+      const { Repository, Copies, Advice } = await requireList(data);
       if (Advice === undefined) return print('No last copy is left behind.');
       if (Repository !== (isBucketUrl(to) ? to : resolve(to)))
         throw new Failure(
@@ -107,15 +107,16 @@ async function openSource(from: string, command: CommandUnknownOpts, settings: B
     : folderRepository(from);
 }
 
-function failAsUnknown(): never {
-  throw new Failure(SEARCH_IS_INCOMPLETE, EXIT_INCOMPLETE);
+/** Rejects with Failure if the server cannot tell yet whether a last copy is left behind. */
+async function requireList(data: string, isSettled?: (listed: Listed) => boolean): Promise<Listed> {
+  const listed = await awaitLastCopies(data, SEARCH_MS, isSettled);
+  if (listed === undefined) throw new Failure(SEARCH_IS_INCOMPLETE, EXIT_INCOMPLETE);
+  return listed;
 }
 
 /** Waits until the server has found the copies with these ids, and reports those that are still left. */
 async function showOutcome(data: string, awaited: ReadonlySet<string>): Promise<void> {
-  const left =
-    (await awaitLastCopies(data, SEARCH_MS, ({ Copies }) => !Copies.some(({ Id }) => awaited.has(Id)))) ??
-    failAsUnknown();
+  const left = await requireList(data, ({ Copies }) => !Copies.some(({ Id }) => awaited.has(Id)));
   if (left.Advice === undefined)
     return print('No last copy is left behind. lockholm status shows how to restore the data.');
   if (left.Copies.some(({ Kind }) => Kind === 'content'))

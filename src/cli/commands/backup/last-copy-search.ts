@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { callOperator } from '../../client/operator-client.ts';
 
-type Listed = OperatorOutput<'ListLastCopies'>;
+export type Listed = OperatorOutput<'ListLastCopies'>;
 
 /** How long the server gets to examine its data, or to find copied files. It looks every five seconds. */
 export const SEARCH_MS = 60_000;

@@ -84,8 +84,8 @@ const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, req
 /** Says what to consider before accepting the rows. */
 const alternativeText = ({ IsKept, RestoreCommand = 'docs/operations/recovery.md' }: Found): string =>
   IsKept
-    ? 'This database was kept with --keep, and is older than the audit log. Only the former backup repository can have its later changes, so keep that repository.\n' +
-      `If you need those changes, or if nobody chose --keep, stop the server, change the setting backup back to that repository, and run: ${RestoreCommand}`
+    ? 'This database was kept with --keep, and is older than the audit log. Only the backup repository that was ahead of it can have its later changes.\n' +
+      `If you need those changes, or if nobody chose --keep, stop the server, and run this with that repository: ${RestoreCommand}`
     : `First look for the right rows in a backup from before the damage: ${RestoreCommand}`;
 
 /** Returns the step that accepts the rows as they are, and discards what is damaged. */
