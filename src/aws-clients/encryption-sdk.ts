@@ -12,24 +12,22 @@ import {
   type MessageHeader,
   type Newable,
   type NodeAlgorithmSuite,
+  NodeDefaultCryptographicMaterialsManager,
+  type NodeMaterialsManager,
 } from '@aws-crypto/client-node';
 import { type AwsEsdkKMSInterface, KmsKeyringClass } from '@aws-crypto/kms-keyring';
-import { ApiFailure } from '@lockholm/base/aws/api-failure';
 import type * as kms from '@lockholm/base/aws/shapes/kms';
 import { messageOf } from '@lockholm/base/errors';
 import { Failure } from '@lockholm/base/failure';
 import { release } from '@lockholm/base/release-buffer';
+import { type Evidence, explainFailure, MAX_DATA_KEYS, MAX_FRAME_BYTES } from './decryption-failure.ts';
 import { MessageEnd } from './message-end.ts';
 
 const MIB = 1024 * 1024;
 /** Each frame has a fixed cost in CPU time, which dominates at the library's default of 4 KiB. */
 const FRAME_BYTES = MIB;
-/** A frame is held in memory until it is verified, so longer frames are refused. */
-const MAX_FRAME_BYTES = 64 * MIB;
 /** More than the longest header, and than the input that the library's streams can have in their buffers. */
 const MAX_BUFFERED_BYTES = 16 * MIB;
-/** A message has an encrypted data key for each of its KMS keys, and trying one takes a call to KMS. */
-const MAX_DATA_KEYS = 64;
 const TRAILING_DATA = 'Data follows the end of the message';
 
 const { encryptStream, decryptStream } = buildClient({
@@ -79,14 +77,11 @@ export async function* encryptMessage(job: MessageJob): AsyncGenerator<Buffer> {
  * the generator has returned. Throws a Failure, also if the job's signal aborts.
  */
 export async function* decryptMessage(job: MessageJob): AsyncGenerator<Buffer> {
-  const refusals: unknown[] = [];
-  const decryption = decryptStream(namedKeyring(job, refusals), { maxBodySize: MAX_FRAME_BYTES });
+  const evidence: Evidence = { start: Buffer.alloc(0), refusals: [] };
+  const decryption = decryptStream(materialsManagerOf(job, evidence), { maxBodySize: MAX_FRAME_BYTES });
   let limit = MAX_BUFFERED_BYTES;
-  let header: MessageHeader | undefined;
   decryption.once('MessageHeader', (parsed: MessageHeader) => {
-    header = parsed;
-    // The named key has opened the message, so it does not matter that KMS refused other data keys.
-    refusals.length = 0;
+    evidence.header = parsed;
     // A message without frames has a frame length of 0.
     limit += Math.min(parsed.frameLength || MAX_FRAME_BYTES, MAX_FRAME_BYTES);
   });
@@ -97,6 +92,7 @@ export async function* decryptMessage(job: MessageJob): AsyncGenerator<Buffer> {
     for await (const chunk of releaseBehind(job.input, () => limit)) {
       readSinceOutput += chunk.length;
       if (readSinceOutput > limit) throw new Error(TRAILING_DATA);
+      if (evidence.start.length < 2) evidence.start = Buffer.concat([evidence.start, chunk.subarray(0, 2)]);
       end.addInput(chunk);
       yield chunk;
     }
@@ -107,12 +103,24 @@ export async function* decryptMessage(job: MessageJob): AsyncGenerator<Buffer> {
       end.addPlaintext(chunk);
       yield chunk;
     }
-    if (header !== undefined && end.hasTrailingData(header)) throw new Error(TRAILING_DATA);
+    if (evidence.header && end.hasTrailingData(evidence.header)) throw new Error(TRAILING_DATA);
   } catch (error) {
-    if (error instanceof Failure) throw error;
-    const cause = refusals.find((each) => !hasCode(each, INCORRECT_KEY)) ?? refusals[0] ?? error;
-    throw explainFailure(cause, job, header !== undefined);
+    throw error instanceof Failure ? error : explainFailure(error, job, evidence);
   }
+}
+
+/** Returns the library's default materials manager for the job's key, which adds to `evidence`. */
+function materialsManagerOf(job: MessageJob, evidence: Evidence): NodeMaterialsManager {
+  const manager = new NodeDefaultCryptographicMaterialsManager(namedKeyring(job, evidence.refusals));
+  return {
+    getEncryptionMaterials: (request) => manager.getEncryptionMaterials(request),
+    async decryptMaterials(request) {
+      evidence.providers = request.encryptedDataKeys.map(({ providerId }) => providerId);
+      const material = await manager.decryptMaterials(request);
+      evidence.hasDataKey = true;
+      return material;
+    },
+  };
 }
 
 /**
@@ -124,9 +132,9 @@ export async function* decryptMessage(job: MessageJob): AsyncGenerator<Buffer> {
 function namedKeyring(job: MessageJob, refusals: unknown[]): KeyringNode {
   const decrypt: KmsCalls['decrypt'] = async (request) => {
     try {
-      // The context comes from the header. KMS and the header's tag authenticate it afterwards.
-      requireContext(job, request.EncryptionContext ?? {});
       const response = await job.kms.decrypt({ ...request, KeyId: job.key });
+      // A header can omit pairs, or be damaged. Only KMS's answer proves that this is the whole context.
+      requireContext(job, request.EncryptionContext ?? {});
       // The keyring expects the ARN in the header, but a replica of a multi-Region key has its own.
       return { ...response, KeyId: request.KeyId };
     } catch (error) {
@@ -145,25 +153,6 @@ function requireContext({ context, name }: MessageJob, stored: Readonly<Encrypti
 
 /** The library's type of a client also has `encrypt`, which only a keyring with several keys calls. */
 const providerOf = (calls: KmsCalls) => () => calls as unknown as AwsEsdkKMSInterface;
-
-const INCORRECT_KEY = 'IncorrectKeyException';
-
-const hasCode = (error: unknown, code: string): boolean => error instanceof ApiFailure && error.code === code;
-
-function explainFailure(error: unknown, { name, key }: MessageJob, hasHeader: boolean): Failure {
-  const explain = (text: string) => new Failure(`${name} ${text} (${messageOf(error)})`, undefined, error);
-  if (hasCode(error, INCORRECT_KEY))
-    return explain(
-      `was not encrypted under ${key}, or that key does not exist. Check its name. If an alias has moved, give the ID of its earlier key.`,
-    );
-  if (hasCode(error, 'InvalidCiphertextException'))
-    return explain('is damaged, or was encrypted with another server’s key.');
-  if (error instanceof Failure) return error;
-  if (hasHeader) return explain(`is damaged, or has frames of more than ${MAX_FRAME_BYTES / MIB} MiB.`);
-  return explain(
-    'does not start like an AWS Encryption SDK message with a KMS key and key commitment. It may be unencrypted or damaged. If it is Base64, as from aws-encryption-cli --encode, decode it with base64 -d.',
-  );
-}
 
 /**
  * Yields the chunks, and frees each once more than `heldBytes()` have been read after it, which MUST be more

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -14,7 +14,14 @@ import {
   AlgorithmSuiteIdentifier,
   buildClient,
   CommitmentPolicy,
+  KeyringTraceFlag,
   KmsKeyringNode,
+  MultiKeyringNode,
+  NodeDefaultCryptographicMaterialsManager,
+  NodeEncryptionMaterial,
+  type NodeMaterialsManager,
+  RawAesKeyringNode,
+  RawAesWrappingSuiteIdentifier,
 } from '@aws-crypto/client-node';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -184,6 +191,50 @@ test('decrypt requires each given pair of the context', async () => {
   await succeed(`decrypt ${files.Arn} data.enc --context größe=a=b`);
 });
 
+test('a file with required encryption context is not said to lack that context', async () => {
+  // The JavaScript SDK cannot write this form. As in the other SDKs, KMS gets a pair that the header omits.
+  const standard = new NodeDefaultCryptographicMaterialsManager(
+    new KmsKeyringNode({ generatorKeyId: files.Arn }),
+  );
+  const omitsContext: NodeMaterialsManager = {
+    decryptMaterials: (request) => standard.decryptMaterials(request),
+    async getEncryptionMaterials(request) {
+      const full = await standard.getEncryptionMaterials(request);
+      const [trace] = full.keyringTrace;
+      const [encryptedKey] = full.encryptedDataKeys;
+      assert.ok(trace && encryptedKey);
+      return new NodeEncryptionMaterial(full.suite, {})
+        .setUnencryptedDataKey(full.getUnencryptedDataKey(), trace)
+        .addEncryptedDataKey(encryptedKey, KeyringTraceFlag.WRAPPING_KEY_ENCRYPTED_DATA_KEY);
+    },
+  };
+  const { result } = await buildClient().encrypt(omitsContext, 'secret', {
+    suiteId: AlgorithmSuiteIdentifier.ALG_AES256_GCM_IV12_TAG16_HKDF_SHA512_COMMIT_KEY,
+    encryptionContext: { invoice: '42' },
+  });
+  const { refuse } = folderWith({ 'data.enc': result });
+  for (const context of ['', ' --context invoice=42'])
+    await refuse(`decrypt files data.enc${context}`, /may be intact.*required encryption context/);
+});
+
+test('a file of another keyring is not called damaged, and the keyring is named', async () => {
+  const keyring = new RawAesKeyringNode({
+    keyNamespace: 'aws-kms-hierarchy',
+    keyName: 'branch',
+    unencryptedMasterKey: new Uint8Array(32),
+    wrappingSuite: RawAesWrappingSuiteIdentifier.AES256_GCM_IV12_TAG16_NO_PADDING,
+  });
+  const generator = new KmsKeyringNode({ generatorKeyId: other.Arn });
+  const both = new MultiKeyringNode({ generator, children: [keyring] });
+  const { refuse, succeed } = folderWith({
+    'one.enc': (await buildClient().encrypt(keyring, 'secret')).result,
+    'both.enc': (await buildClient().encrypt(both, 'secret')).result,
+  });
+  for (const name of ['one', 'both'])
+    await refuse(`decrypt files ${name}.enc`, /^(?!.*damaged).*does not support: "aws-kms-hierarchy"/);
+  await succeed('decrypt other both.enc');
+});
+
 test('a writer needs only GenerateDataKey, and a reader only Decrypt', async () => {
   const userWith = async (Action: string) => {
     const UserName = Action.replace(':', '-');
@@ -232,15 +283,22 @@ test('a damaged or unsuitable message leaves no file', async (t) => {
     empty: [Buffer.alloc(0), /does not start like.*Incomplete Header/],
     text: [Buffer.from('attack at dawn'), /may be unencrypted.*Not a supported message format/],
     encoded: [Buffer.from(message.toString('base64')), /base64 -d/],
-    context: [flipped(message.indexOf('invoice')), /is damaged.*InvalidCiphertextException/],
+    context: [flipped(message.indexOf('invoice')), /Otherwise it is damaged.*InvalidCiphertextException/],
     sequence: [flipped(secondFrame + 3), /is damaged.*out of order/],
     frames: [longFrames.result.subarray(0, MIB), /frames of more than 64 MiB.*maxBodySize/],
-    content: [flipped(secondFrame + 100), /is damaged.*unable to authenticate/],
+    content: [flipped(secondFrame + 100), /is damaged(?!.*frames).*unable to authenticate/],
+    header: [flipped(10), /has a damaged header/],
     signature: [flipped(-1), /is damaged.*Invalid Signature/],
     truncated: [message.subarray(0, secondFrame), /is damaged.*Incomplete message/],
     appended: [Buffer.concat([message, Buffer.alloc(30 * MIB)]), /is damaged.*Data follows the end/],
-    uncommitted: [(await uncommitted.encrypt(keyring, 'secret')).result, /Configuration conflict/],
-    keys: [(await buildClient().encrypt(manyKeys, 'secret')).result, /maxEncryptedDataKeys/],
+    uncommitted: [
+      (await uncommitted.encrypt(keyring, 'secret')).result,
+      /starts like a message without key commitment/,
+    ],
+    keys: [
+      (await buildClient().encrypt(manyKeys, 'secret')).result,
+      /more than 64 encrypted data keys.*maxEncryptedDataKeys/,
+    ],
   };
   for (const [name, [content, reason]] of Object.entries(cases))
     await t.test(name, () =>
@@ -351,6 +409,30 @@ for (const [command, signal] of [
     assert.equal(await errors, 'lockholm: Interrupted. result was not written.\n');
     assert.deepEqual(list(), []);
   });
+
+test('a rerun removes the partial output of a killed command, and no other file', async () => {
+  const own = { 'result.4194305.new': 'mine', 'other.lockholm.4194305.new': 'of another output' };
+  const { cwd, path, list, succeed } = folderWith({ 'data.enc': message, ...own });
+  chmodSync(path('result.4194305.new'), 0o600);
+  const start = async () => {
+    const before = list();
+    const args = [lockholmMain, 'key', 'decrypt', 'files', '-', '--output', 'result', '--overwrite'];
+    const child = spawn(process.execPath, args, { cwd, env });
+    const closed = once(child, 'close');
+    await new Promise((resolve) => child.stdin.write(message.subarray(0, -200), resolve));
+    await waitFor('partial output', () =>
+      list().some((name) => !before.includes(name) && statSync(path(name)).size >= MIB),
+    );
+    return { child, closed };
+  };
+  const [running, killed] = [await start(), await start()];
+  killed.child.kill('SIGKILL');
+  await killed.closed;
+  await succeed('decrypt files data.enc --output result');
+  running.child.stdin.end(message.subarray(-200));
+  assert.deepEqual(await running.closed, [0, null]);
+  assert.deepEqual(list(), ['data.enc', 'result', ...Object.keys(own)].sort());
+});
 
 test('a terminal gets progress, and no encrypted data', async () => {
   const { shell } = folderWith({ data: plaintext });

@@ -86,16 +86,26 @@ export const replaceFileDurably = (
   bytes: Content,
   mode: number,
   owner?: Owner,
-): Promise<void> => placeFile(path, bytes, mode, rename, owner);
+): Promise<void> => placeFile(path, bytes, mode, rename, { owner });
 
 /** Like `replaceFileDurably`, but rejects if `path` exists. */
 export const createFileDurably = (path: string, bytes: Content, mode: number): Promise<void> =>
-  placeFile(path, bytes, mode, async (temporary) => {
-    // Unlike a rename, a link never replaces a file. FAT, which most removable disks have, has no links.
-    await link(temporary, path).catch(() => copyFile(temporary, path, constants.COPYFILE_EXCL));
-    await syncFile(path);
-    await rm(temporary);
-  });
+  placeFile(path, bytes, mode, renameUnlessTaken);
+
+/** Like `replaceFileDurably` or `createFileDurably`, for a caller that names the temporary file. */
+export const writeFileDurably = (
+  path: string,
+  bytes: Content,
+  mode: number,
+  { temporary, mayReplace }: { readonly temporary: string; readonly mayReplace: boolean },
+): Promise<void> => placeFile(path, bytes, mode, mayReplace ? rename : renameUnlessTaken, { temporary });
+
+async function renameUnlessTaken(temporary: string, path: string): Promise<void> {
+  // Unlike a rename, a link never replaces a file. FAT, which most removable disks have, has no links.
+  await link(temporary, path).catch(() => copyFile(temporary, path, constants.COPYFILE_EXCL));
+  await syncFile(path);
+  await rm(temporary);
+}
 
 type Owner = Pick<Stats, 'uid' | 'gid'>;
 
@@ -110,9 +120,8 @@ async function placeFile(
   bytes: Content,
   mode: number,
   place: (temporary: string, path: string) => Promise<void>,
-  owner?: Owner,
+  { owner, temporary = `${path}.${process.pid}.new` }: { owner?: Owner | undefined; temporary?: string } = {},
 ): Promise<void> {
-  const temporary = `${path}.${process.pid}.new`;
   await unlink(temporary).catch(ignoreMissing);
   try {
     const handle = await open(temporary, 'wx', mode);

@@ -6,10 +6,11 @@ import { type Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { getSystemErrorMessage } from 'node:util';
 import { messageOf } from '@lockholm/base/errors';
-import { createFileDurably, replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { writeFileDurably } from '@lockholm/base/files/durable-file';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { release } from '@lockholm/base/release-buffer';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import { partialPathOf } from './partial-output.ts';
 
 export const STANDARD_STREAM = '-';
 
@@ -125,7 +126,8 @@ export async function writeOutputFile(
     }
   }
   try {
-    await (mayOverwrite ? replaceFileDurably : createFileDurably)(path, content(), 0o600);
+    const temporary = partialPathOf(path);
+    await writeFileDurably(path, content(), 0o600, { temporary, mayReplace: mayOverwrite });
   } catch (error) {
     throw cannotBe(path, 'written', error);
   }

@@ -18,6 +18,7 @@ import {
 import { EXIT_USAGE, Failure, report } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printJson, printLines } from '../../terminal/output.ts';
+import { removeAbandonedOutputs } from '../../terminal/partial-output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { type ProgressLine, percent, progressLine, readableSize } from '../../terminal/progress.ts';
 
@@ -97,6 +98,7 @@ async function chooseOutput(
   const given = options.output ?? (file === STANDARD_STREAM ? file : undefined);
   if (given !== STANDARD_STREAM) {
     const path = given ?? direction.defaultOutput(file);
+    await removeAbandonedOutputs(path);
     await requireWritable(path, options.overwrite === true, input);
     return path;
   }
