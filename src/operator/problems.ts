@@ -78,7 +78,7 @@ interface ServerState {
 }
 
 const HOW_TO_REPLACE =
-  '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart.';
+  '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart. For the CA of `tls: auto`, run `lockholm admin ca replace` instead.';
 
 export const serverProblems = {
   async read({ rows, clock, health, backups, scrub, refreshDisks, findFailedDrill }) {

@@ -16,7 +16,6 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { shellBlocks } from '../support/documents.ts';
@@ -24,6 +23,7 @@ import { startKeyHost } from '../support/key-host.ts';
 import { machinesFlag } from '../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { openTestAuthority } from '../support/test-authority.ts';
 
 await requirePrograms('postgres');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-init-'));
@@ -34,7 +34,7 @@ after(async () => {
   rmSync(cwd, { recursive: true, force: true });
 });
 
-const { cert, key } = (await openLocalAuthority(cwd)).issue(['keys.test']);
+const { cert, key } = (await openTestAuthority(cwd)).issue(['keys.test']);
 writeFileSync(at('tls.pem'), cert + key);
 writeFileSync(at('password'), POSTGRES_PASSWORD);
 const url = postgres.url.replace(`:${POSTGRES_PASSWORD}`, '');

@@ -12,7 +12,6 @@ import { DIRECT } from '../../src/base/net/outgoing.ts';
 import { landlockAbi } from '../../src/base/processes/landlock.ts';
 import { createCompany } from '../../src/cli/setup/company.ts';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runFile, signedBy } from '../support/custodians.ts';
@@ -20,11 +19,12 @@ import { shellBlocks } from '../support/documents.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { type ProductionServer, startProductionServer } from '../support/production-server.ts';
+import { openTestAuthority } from '../support/test-authority.ts';
 import { certificateFor } from '../support/xks-proxy.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-provider-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
-const provider = await startOidcIssuer((await openLocalAuthority(folder)).issue([]));
+const provider = await startOidcIssuer((await openTestAuthority(folder)).issue([]));
 after(provider.stop);
 
 const [first = '', later = ''] = shellBlocks('docs/deployment/production-setup.md').flatMap((block) =>

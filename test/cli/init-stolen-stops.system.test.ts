@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
@@ -18,6 +17,7 @@ import { startKeyHost } from '../support/key-host.ts';
 import { machinesFlag } from '../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { openTestAuthority } from '../support/test-authority.ts';
 
 // Subjects: src/cli/commands/init src/cli/commands/seal
 
@@ -134,7 +134,7 @@ test('with a key host, the restore stops for the permit, and lists the pre-share
 test('with several nodes, the restore continues only after the stolen root key has left the seal', async (t) => {
   const [postgres, store] = await Promise.all([startPostgres(), startLockholmStore()]);
   t.after(() => Promise.all([postgres.destroy(), store.stop()]));
-  const { cert, key } = (await openLocalAuthority(cwd)).issue(['keys.test']);
+  const { cert, key } = (await openTestAuthority(cwd)).issue(['keys.test']);
   writeFileSync(at('tls.pem'), cert + key);
   writeFileSync(at('password'), POSTGRES_PASSWORD);
   const newPlaces = async () => {

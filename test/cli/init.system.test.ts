@@ -40,7 +40,6 @@ import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
 import { commandsForNewFolders, unitText } from '../../src/cli/setup/service.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { recordDrill } from '../../src/server/drill-record.ts';
 import { findStartProblems } from '../../src/server/supervisor/check.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
@@ -48,6 +47,7 @@ import { settingRows } from '../../src/settings/table.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
+import { openTestAuthority } from '../support/test-authority.ts';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-')));
 after(() => rmSync(cwd, { recursive: true, force: true }));
@@ -302,7 +302,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   createSealFile(seal);
   await initRepository(backup, 'id');
   for (const copy of ['safe/seal', 'backup/seal']) copyFileSync(seal, at(copy));
-  const { cert, key } = (await openLocalAuthority(data)).issue([]);
+  const { cert, key } = (await openTestAuthority(data)).issue([]);
   writeFileSync(at('tls.pem'), cert + key);
   copyFileSync(config, at('safe/lockholm.yaml'));
   const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };

@@ -19,12 +19,12 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { lockholm } from '../support/command-line.ts';
 import { waitFor } from '../support/polling.ts';
 import { startServer, type TestServer } from '../support/server.ts';
+import { openTestAuthority } from '../support/test-authority.ts';
 import { readCredentials } from '../system/clients/environment.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-tls-'));
@@ -85,7 +85,7 @@ async function shown(server: TestServer, ca: string): Promise<string> {
 }
 
 test('a configured certificate is used, and reloaded when it changes', async () => {
-  const authority = await openLocalAuthority(folder);
+  const authority = await openTestAuthority(folder);
   const ca = readFileSync(join(folder, 'tls', 'ca.pem'), 'utf8');
   const cert = join(folder, 'server.pem');
   const key = join(folder, 'server.key');

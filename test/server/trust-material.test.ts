@@ -10,7 +10,6 @@ import { distinguishedName, issueCertificate } from '../../src/base/crypto/certi
 import { JsonLog } from '../../src/base/log.ts';
 import { newKey, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
 import { serverProblems, type WatchedServer } from '../../src/operator/problems.ts';
-import { renewLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { openTrustList, type TrustUse } from '../../src/operator/tls/trust-list.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
@@ -36,7 +35,7 @@ const bucket = (name: string, file: string) => ({
 /** A new kind does not compile without an entry here. */
 const kinds: Record<TrustUse, Kind> = {
   api: { flags: (file) => ({ tlsCert: file, tlsKey: file }) },
-  'local-ca': { flags: () => ({ tls: 'auto' }), needs: 'reload' },
+  'local-ca': { flags: () => ({ tls: 'auto' }) },
   xks: { flags: (file) => ({ ...xks, xksTlsCert: file, xksTlsKey: file }) },
   database: { query: (file) => `sslcert=${file}&sslkey=${file}` },
   'database-ca': { query: (file) => `sslrootcert=${file}` },
@@ -118,11 +117,8 @@ for (const [use, { flags, query, needs }] of Object.entries(kinds))
         assert.deepEqual(problemsIn(0), ['CertificateRejected']);
       }
 
-    const next = install(use === 'local-ca' ? -1 : 3000);
-    if (needs === 'reload') {
-      live.current = load();
-      await renewLocalAuthority(folder);
-    }
+    const next = install(3000);
+    if (needs === 'reload') live.current = load();
     trust.refresh();
     if (needs === 'restart') {
       assert.deepEqual(problemsIn(401), ['CertificateExpired']);

@@ -12,9 +12,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { programEnvironment } from './environment.ts';
 import { reservePorts } from './free-address.ts';
+import { openTestAuthority } from './test-authority.ts';
 
 export const INSIDE_HOST = 'keys.corp.test';
 const OUTSIDE_HOSTS = ['id.outside.test', 'ci.outside.test', 's3.outside.test'];
@@ -87,7 +87,7 @@ export async function createCorporateNetwork(closing: AsyncDisposableStack, fold
   };
   const home = join(folder, 'home');
   for (const name of ['authority', 'store', 'home']) mkdirSync(join(folder, name));
-  const authority = await openLocalAuthority(join(folder, 'authority'));
+  const authority = await openTestAuthority(join(folder, 'authority'));
   const ca = readFileSync(authorityPath(join(folder, 'authority')), 'utf8');
   write('store/ca-certificates.crt', ca);
 

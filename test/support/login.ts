@@ -7,14 +7,14 @@ import { delimiter, join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import type { Login } from '../../src/cli/commands/login/state.ts';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { lockholm, type Outcome } from './command-line.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
+import { openTestAuthority } from './test-authority.ts';
 
 /** Creates a private CA in `folder`, and returns its file and a certificate for this machine. */
 export async function createProviderTls(folder: string) {
   mkdirSync(folder, { recursive: true });
-  return { ...(await openLocalAuthority(folder)).issue([]), caFile: authorityPath(folder) };
+  return { ...(await openTestAuthority(folder)).issue([]), caFile: authorityPath(folder) };
 }
 
 /** Returns the arguments of the line that `init` prints for colleagues. */

@@ -6,8 +6,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { authorityPath } from '../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { waitFor } from './polling.ts';
+import { openTestAuthority } from './test-authority.ts';
 
 export interface Nginx {
   /** The master process. */
@@ -41,7 +41,7 @@ export async function startNginx(options: NginxOptions): Promise<Nginx> {
   const { hostname, port: given } = new URL(publicUrl);
   const port = given || '443';
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-nginx-'));
-  const { cert, key } = (await openLocalAuthority(folder)).issue([hostname, `*.${hostname}`]);
+  const { cert, key } = (await openTestAuthority(folder)).issue([hostname, `*.${hostname}`]);
   let site = edit(readFileSync(SHIPPED, 'utf8'));
   for (const [shipped, own] of [
     ['keys.example.com', hostname],

@@ -2,7 +2,7 @@
  * Builds X.509 certificates with an ASN.1 library, and signs them with ECDSA P-256 and SHA-256 (RFC 5758,
  * section 3.2).
  */
-import { type KeyObject, sign } from 'node:crypto';
+import { type KeyObject, sign, X509Certificate } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import {
   AlgorithmIdentifier,
@@ -11,6 +11,7 @@ import {
   Certificate,
   type Extension,
   Extensions,
+  id_ce_nameConstraints,
   Name,
   RelativeDistinguishedName,
   SubjectPublicKeyInfo,
@@ -54,6 +55,12 @@ export function issueCertificate(certificate: CertificateContent): string {
   });
   const signatureValue = signStructure(tbsCertificate, issuerKey);
   return pemOf('CERTIFICATE', new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
+}
+
+/** Whether a CA's certificate, in PEM, limits the names that the CA vouches for. */
+export function hasNameConstraints(pem: string): boolean {
+  const { extensions } = AsnConvert.parse(new X509Certificate(pem).raw, Certificate).tbsCertificate;
+  return extensions?.some(({ extnID }) => extnID === id_ce_nameConstraints) ?? false;
 }
 
 /** Builds an X.501 name with one UTF-8 attribute per component, in the given order. */

@@ -200,9 +200,7 @@ function showProfile(
     `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
       `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${quoteForShell(profile)}\n` +
       `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}` +
-      (caFile === undefined || endpoint.startsWith('http:')
-        ? ''
-        : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}\nUse that shell only for this server, because its CA can sign for any host.`),
+      (caFile === undefined || endpoint.startsWith('http:') ? '' : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}`),
   );
 }
 

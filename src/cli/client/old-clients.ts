@@ -4,6 +4,6 @@
 export const OLD_CLIENTS =
   'An aws command before 2.13 or 1.29, or boto3 before 1.28, ignores the endpoint and calls AWS.';
 
-/** Printed with the server's own CA certificate, which has no name constraints. */
+/** Printed with a CA certificate that has no name constraints. */
 export const SINGLE_PROGRAMS_ONLY =
   'Trust this CA only in programs that call this server, never system-wide: it can sign for any host.';

@@ -11,7 +11,7 @@ import { programFile } from '@lockholm/base/program-file';
 import type { StartWarning } from '@lockholm/server/supervisor/check';
 import type { RunningServer, ServerSummary } from '@lockholm/server/supervisor/running-server';
 import { type Command, Option } from 'commander';
-import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../client/old-clients.ts';
+import { OLD_CLIENTS } from '../client/old-clients.ts';
 import { findSettingsFile } from '../installation/settings-file.ts';
 import { type Flags, givenFlags } from '../program/program.ts';
 import { suggestHiddenOptions } from '../program/suggestions.ts';
@@ -149,7 +149,6 @@ function noticesOf({ seal, sealBesideData, dev, caBundle }: ServerSummary): read
       'To trust its certificate, set the first variable for AWS SDKs and the aws command, the second for Node programs:',
       `  AWS_CA_BUNDLE=${quoteForShell(caBundle)} aws kms list-keys`,
       `  NODE_EXTRA_CA_CERTS=${quoteForShell(caBundle)} node YOUR_PROGRAM`,
-      SINGLE_PROGRAMS_ONLY,
     );
   }
   if (sealBesideData && !dev) {

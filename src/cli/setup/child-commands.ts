@@ -6,6 +6,8 @@ import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { hardened } from '@lockholm/base/processes/hardening';
 import { programFile } from '@lockholm/base/program-file';
+import { isAnyAddress } from '@lockholm/operator/tls/server-names';
+import { hostAndPort } from '@lockholm/server/startup/endpoint';
 import { EXIT_INCOMPLETE, Failure } from '../terminal/failure.ts';
 import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';
@@ -15,7 +17,7 @@ const MAIN = programFile('main');
 const START_MS = 120_000;
 const LOOPBACK = '--listen=127.0.0.1:0';
 /** The flags of a temporary server. Clients must not reach it yet, and the real ports may be in use. */
-const PRIVATE = [LOOPBACK, '--admin-listen=', '--console-listen=off', '--nodes=1'];
+const PRIVATE = ['--admin-listen=', '--console-listen=off', '--nodes=1'];
 
 function launch(words: readonly string[], user: ReturnType<typeof findServiceUser>) {
   const env = Object.fromEntries(
@@ -66,14 +68,17 @@ async function runCommand(
 }
 
 /**
- * Starts a server, or a key, HSM or volume host, on loopback ports, runs `work`, and stops it. A server
+ * Starts a server, or a key, HSM or volume host, on temporary ports, runs `work`, and stops it. A server
  * completes its backup before it exits.
  */
 export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> {
-  const { as, xksListen } = site.settings;
+  const { as, xksListen, tls, listen } = site.settings;
+  // This start may create the CA, whose names are final. They must include the address that `listen` names.
+  const needsOwnAddress = tls === 'auto' && !isAnyAddress(listen.host);
+  const address = needsOwnAddress ? `--listen=${hostAndPort({ ...listen, port: 0 })}` : LOOPBACK;
   const ports =
     as === 'server'
-      ? [...PRIVATE, ...(xksListen === null ? [] : ['--xks-listen=127.0.0.1:0'])]
+      ? [address, ...PRIVATE, ...(xksListen === null ? [] : ['--xks-listen=127.0.0.1:0'])]
       : [LOOPBACK, '--volume-listen=127.0.0.1:0'];
   return whileRunning(site, ['serve', ...ports, '--config', site.layout.settings], work);
 }

@@ -19,13 +19,16 @@ import {
 } from '@lockholm/platform/auth/stored-authority-row';
 import { getTheft } from '@lockholm/platform/auth/theft';
 import type { RowAuthenticator, Rows } from '@lockholm/platform/database/rows-contract';
+import type { Settings } from '@lockholm/settings/settings';
 import {
   type AuthorityChoice,
   authorityChoicePath,
   authorityKeyPath,
   authorityPath,
+  readChoice,
 } from './authority-files.ts';
-import { certifiesKey, openLocalAuthority } from './local-authority.ts';
+import { belongsToKeyFile, openLocalAuthority } from './local-authority.ts';
+import { serverNames } from './server-names.ts';
 import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-authority.ts';
 
 /**
@@ -34,16 +37,17 @@ import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-
  * @throws TlsError with the commands to choose from, if the key is missing or is not that of the stored CA.
  */
 export async function settleAuthority(
-  data: string,
+  settings: Settings,
   rows: Rows,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  await applyChoice(data, rows, authenticator);
+  const { data } = settings;
+  await applyChoice(settings, rows, authenticator);
   const problem = await findAuthorityProblem(data, rows);
   if (problem !== undefined) throw new TlsError(problem);
   const stored = (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
   const key = await readFileIfExists(authorityKeyPath(data));
-  if (stored !== undefined && !certifiesKey(await readFileIfExists(authorityPath(data)), key))
+  if (stored !== undefined && !belongsToKeyFile(await readFileIfExists(authorityPath(data)), key))
     await replaceFileDurably(authorityPath(data), stored, 0o644);
 }
 
@@ -56,7 +60,7 @@ export async function findAuthorityProblem(
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   const trusted = stored?.value.certificate ?? (await readFileIfExists(authorityPath(data)));
   const key = await readFileIfExists(authorityKeyPath(data));
-  if (trusted === undefined || certifiesKey(trusted, key)) return undefined;
+  if (trusted === undefined || belongsToKeyFile(trusted, key)) return undefined;
   const problem = key === undefined ? 'is missing' : 'is not the key of the CA that this server last used';
   return `${authorityKeyPath(data)} ${problem}.\n${await describeChoices(data, rows)}`;
 }
@@ -66,24 +70,23 @@ export async function findAuthorityProblem(
  * the CA first, unless it is about to be replaced. Rejects like `settleAuthority`.
  */
 export async function releaseStoredAuthority(
-  data: string,
+  settings: Settings,
   rows: Rows,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  if ((await readChoice(data)) !== 'replace') await settleAuthority(data, rows, authenticator);
+  if ((await readChoice(settings.data)) !== 'replace') await settleAuthority(settings, rows, authenticator);
   await dropStoredAuthority(rows);
 }
 
-const readChoice = async (data: string) => (await readFileIfExists(authorityChoicePath(data)))?.trim();
-
 /** The choice's file is removed last, so the next start repeats the steps after a crash. */
-async function applyChoice(data: string, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
+async function applyChoice(settings: Settings, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
+  const { data } = settings;
   const choice = await readChoice(data);
   if (choice === undefined) return;
   if (choice === 'restore') await restoreAuthority(data, rows, authenticator);
   if (choice === 'replace') {
     await rm(authorityKeyPath(data), { force: true });
-    await openLocalAuthority(data);
+    await openLocalAuthority(data, serverNames(settings));
     // While a stolen seal is in use, the new CA is not stored. The former one must not stay in its place.
     if (!(await storeAuthority(data, rows, authenticator))) await dropStoredAuthority(rows);
   }

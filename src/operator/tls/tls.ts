@@ -1,31 +1,22 @@
 /** Supplies the server's TLS certificates, from the configured files or from the local CA (`--tls auto`). */
 
-import { isIP } from 'node:net';
 import { DAY_MS } from '@lockholm/base/clock';
 import { messageOf } from '@lockholm/base/errors';
 import { certificateFiles, type TrustSource } from '@lockholm/base/files/trust/material';
 import { type TlsCertificate, Validity } from '@lockholm/base/files/trust/validity';
-import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import type { Settings } from '@lockholm/settings/settings';
 import { openLocalAuthority } from './local-authority.ts';
+import { serverNames } from './server-names.ts';
 
 const RENEWAL_MS = 14 * DAY_MS;
 
 /** Returns the source of the API's certificate; undefined for plain HTTP. */
 export async function apiCertificate(settings: Settings): Promise<TrustSource<TlsCertificate> | undefined> {
-  const { tls, tlsCert, tlsKey, listen, data, s3Domain, publicUrl, consoleUrl } = settings;
+  const { tls, tlsCert, tlsKey, data } = settings;
   if (tlsCert !== null && tlsKey !== null) return serverFiles('--tls', tlsCert, tlsKey);
   if (tls === 'off') return undefined;
-  const authority = await openLocalAuthority(data);
-  const names = [
-    // S3 Control is at ACCOUNT.localhost. OpenSSL does not accept a wildcard for a top-level domain.
-    '*.localhost',
-    `${FIRST_ACCOUNT}.localhost`,
-    ...(isAny(listen.host) ? [] : [listen.host]),
-    ...(publicUrl === null ? [] : withAccountNames(hostOf(publicUrl))),
-    ...s3Domain.flatMap((domain) => [domain, `*.${domain}`]),
-    ...(consoleUrl === null ? [] : [hostOf(consoleUrl)]),
-  ];
+  const names = serverNames(settings);
+  const authority = await openLocalAuthority(data, names);
   let issued = { at: Date.now(), certificate: authority.issue(names) };
   return {
     name: 'the certificate of --tls auto',
@@ -62,8 +53,3 @@ export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Set
     }
   }
 }
-
-/** Adds a wildcard name for a host. Clients of S3 Control connect to ACCOUNT.HOST. */
-const withAccountNames = (host: string): string[] => (isIP(host) === 0 ? [host, `*.${host}`] : [host]);
-const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
-const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';

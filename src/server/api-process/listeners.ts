@@ -17,8 +17,8 @@ import { devProtocol } from '@lockholm/operator/dev/protocol';
 import { applyInitFile } from '@lockholm/operator/init/start';
 import { placeOperatorSocket } from '@lockholm/operator/socket';
 import { authorityKeyPath, authorityPath } from '@lockholm/operator/tls/authority-files';
-import { renewLocalAuthority } from '@lockholm/operator/tls/local-authority';
 import { remoteEndpoint } from '@lockholm/operator/tls/remote-endpoint';
+import { describeMissingNames, findMissingNames } from '@lockholm/operator/tls/server-names';
 import { settleAuthority } from '@lockholm/operator/tls/settle-authority';
 import { storeAuthority } from '@lockholm/operator/tls/stored-authority';
 import { openTrustList } from '@lockholm/operator/tls/trust-list';
@@ -62,7 +62,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   closing.defer(() => pipeline.throttled.flush());
   // In recovery mode, the row of the CA may be among those that the server refuses.
   if (settings.tls === 'auto' && !(isInRecoveryMode && existsSync(authorityKeyPath(data))))
-    await settleAuthority(data, rows, apiProcess.authenticator);
+    await settleAuthority(settings, rows, apiProcess.authenticator);
   const trust = await openTrustList({
     live,
     log,
@@ -72,6 +72,10 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   });
   closing.defer(() => trust.close());
   const tls = trust.api;
+  // The server starts anyway, because clients of its other names still work, and a restore must not fail.
+  const missingNames = await findMissingNames(settings);
+  if (missingNames.length > 0)
+    log.warn(describeMissingNames(missingNames), { advice: 'Run lockholm admin ca replace, and restart.' });
   if (settings.tls === 'auto' && !isInRecoveryMode)
     await storeAuthority(data, rows, apiProcess.authenticator);
   // A database that was rolled back names captures that the host has rightly dropped since.
@@ -171,8 +175,6 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   });
 
   live.onChange = async () => {
-    if (settings.tls === 'auto' && !isInRecoveryMode && (await renewLocalAuthority(data)))
-      await storeAuthority(data, rows, apiProcess.authenticator);
     trust.refresh();
     await apiProcess.sharedSettings.publish();
     if (!isInRecoveryMode) await saveSettings(apiProcess);

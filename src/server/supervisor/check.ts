@@ -12,6 +12,7 @@ import { authoritiesFile, type TrustSource } from '@lockholm/base/files/trust/ma
 import { hardened } from '@lockholm/base/processes/hardening';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import { refuseUnknownSeal } from '@lockholm/keys/seal/unknown-version';
+import { describeMissingNames, findMissingNames } from '@lockholm/operator/tls/server-names';
 import { findAuthorityProblem } from '@lockholm/operator/tls/settle-authority';
 import { checkServerFiles } from '@lockholm/operator/tls/tls';
 import { checkKeyHosts, checkStoreHosts } from '@lockholm/operator/unlisted-hosts';
@@ -102,7 +103,9 @@ export interface StartWarning {
 /** Returns what the settings would leave unusable. It reads the database, and contacts the OIDC issuers. */
 export async function findStartWarnings(settings: Settings): Promise<readonly StartWarning[]> {
   const unlisted = await Promise.all([checkStoreHosts(settings), checkKeyHosts(settings)]);
-  return unlisted.flat();
+  const names = await findMissingNames(settings);
+  const advice = `${describeMissingNames(names)} To create it: lockholm admin ca replace --data ${quoteForShell(settings.data)}`;
+  return [...unlisted.flat(), ...(names.length > 0 ? [{ isInUse: true, advice }] : [])];
 }
 
 /**

@@ -16,7 +16,7 @@ import { createAgent, type Route, readBody, startRequest } from '../../../src/ba
 import { environmentProxies } from '../../../src/base/net/proxy.ts';
 import { proxyFor } from '../../../src/base/net/proxy-choice.ts';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
+import { openTestAuthority } from '../../support/test-authority.ts';
 
 const isProxied = (url: string, env: NodeJS.ProcessEnv) =>
   proxyFor(new URL(url), environmentProxies(env)) !== undefined;
@@ -71,7 +71,7 @@ async function listen(server: Server, host = '127.0.0.1'): Promise<number> {
 }
 
 const folder = closing.use(mkdtempDisposableSync(join(tmpdir(), 'lockholm-outgoing-'))).path;
-const authority = await openLocalAuthority(folder);
+const authority = await openTestAuthority(folder);
 const certificate = authority.issue(['origin.test']);
 const ca = readFileSync(authorityPath(folder), 'utf8');
 const originPort = await listen(

@@ -9,11 +9,11 @@ import { promisify } from 'node:util';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import aws4 from 'aws4';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 import { startOidcIssuer, type TestIssuer } from '../../support/oidc-issuer.ts';
 import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
+import { openTestAuthority } from '../../support/test-authority.ts';
 import { aws, clientEnvironment, kmsClient, readCredentials } from '../../system/clients/environment.ts';
 
 await requirePrograms('python-clients');
@@ -29,7 +29,7 @@ let provider: string;
 before(async () => {
   issuer = await startOidcIssuer();
   authority = mkdtempSync(join(tmpdir(), 'lockholm-authority-'));
-  privateIssuer = await startOidcIssuer((await openLocalAuthority(authority)).issue([]));
+  privateIssuer = await startOidcIssuer((await openTestAuthority(authority)).issue([]));
   const allowed = ['honest', 'liar', 'slow'].map((name) => `${issuer.url}/${name}`);
   server = await startServer({
     args: ['--web-identity-issuers', [...allowed, `${privateIssuer.url}/honest`].join(',')],

@@ -26,13 +26,13 @@ import { after, test } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { parse, parseAllDocuments } from 'yaml';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 import { loadSettings } from '../../../src/settings/settings.ts';
 import { read, root } from '../../architecture/source.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startNginx } from '../../support/nginx.ts';
 import { requireNamespaces } from '../../support/programs.ts';
+import { openTestAuthority } from '../../support/test-authority.ts';
 import { python } from '../clients/environment.ts';
 import { startApiServer, startDns } from './containers/kubernetes.ts';
 import { enterNamespaces } from './containers/namespaces.ts';
@@ -151,7 +151,7 @@ async function startGitHub(): Promise<string> {
       .setIssuedAt()
       .setExpirationTime('10m')
       .sign(privateKey);
-  const tls = (await openLocalAuthority(at('github'))).issue([GITHUB]);
+  const tls = (await openTestAuthority(at('github'))).issue([GITHUB]);
   const server = createServer(tls, async ({ url = '' }, response) => {
     const audience = new URL(url, issuer).searchParams.get('audience');
     const published = { issuer, jwks_uri: `${issuer}/keys`, keys: [await exportJWK(publicKey)] };

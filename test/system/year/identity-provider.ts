@@ -4,9 +4,10 @@ import { hash, randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
-import { type LocalAuthority, openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
+import type { LocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 import { type S3Reply, send } from '../../s3/s3-raw.ts';
 import { startOidcProvider, type TestProvider } from '../../support/oidc-provider.ts';
+import { openTestAuthority } from '../../support/test-authority.ts';
 
 export const CLIENT = 'lockholm';
 const REDIRECT = 'http://localhost:4568/callback';
@@ -21,7 +22,7 @@ export class IdentityProvider {
   /** `folder` gets the files of its private CA. */
   static async start(folder: string): Promise<IdentityProvider> {
     mkdirSync(folder);
-    const authority = await openLocalAuthority(folder);
+    const authority = await openTestAuthority(folder);
     const provider = await startOidcProvider(authority.issue([]), REDIRECT);
     return new IdentityProvider(provider, authority, authorityPath(folder));
   }

@@ -17,7 +17,7 @@ import type { NodeHttpHandler } from '@smithy/node-http-handler';
 import aws4 from 'aws4';
 import { errorName } from '../../../src/aws-clients/error-name.ts';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
+import { openTestAuthority } from '../../../test/support/test-authority.ts';
 import { type AwsRequest, evaluateRequest, type OwnContent } from './reads.ts';
 
 export interface Upstream {
@@ -74,7 +74,7 @@ async function forward(request: AwsRequest, incoming: IncomingMessage, upstream:
 
 /** Starts the gate on loopback. It keeps its authority in `folder`, and passes at most `maxRequests`. */
 export async function startGate(folder: string, maxRequests: number, upstream: Upstream) {
-  const authority = await openLocalAuthority(folder);
+  const authority = await openTestAuthority(folder);
   // Other users of the machine can reach the port, but do not know this id.
   const accessKeyId = `TRIAL${randomBytes(16).toString('hex')}`;
   const [answered, failed, refused] = [new Set<string>(), new Set<string>(), new Set<string>()];

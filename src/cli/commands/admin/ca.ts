@@ -31,7 +31,7 @@ export function registerCa(admin: Command): void {
     choose(
       'replace',
       options,
-      `it then creates a new CA. Give every client the new ${authorityPath(options.data)}, and copy it into the recovery folder.`,
+      `it then creates a new CA for the names in its settings. Give every client the new ${authorityPath(options.data)}, and copy it into the recovery folder.`,
     ),
   );
 }

@@ -3,6 +3,7 @@
 import { dirname } from 'node:path';
 import { listOf } from '@lockholm/base/text/comma-list';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { describeMissingNames, findMissingNames } from '@lockholm/operator/tls/server-names';
 import { loadSettings, type Settings } from '@lockholm/settings/settings';
 import { writtenRows } from '@lockholm/settings/table';
 import type { Command } from 'commander';
@@ -38,6 +39,7 @@ export function registerSet(admin: Command): void {
       const changes = pairs.map((pair) => parseChange(pair, file));
       const settings = validateChanges(path, file.isNew, changes);
       const before = file.isNew ? undefined : readAsRestored(path, path);
+      await requireCertifiedNames(before, settings);
       await writeChanges(file, changes, settings);
       const canReload = showHowToApply(file, changes, settings, reload === true);
       if (before?.recoveryFolder) warnIfRecoveryFolderOutdated(before, settings);
@@ -64,6 +66,25 @@ function validateChanges(path: string, isNewFile: boolean, changes: readonly Cha
     .map(({ value }) => value);
   if (!isNewFile) requirePrivateFile(path, proxyUrls);
   return settings;
+}
+
+/**
+ * Throws Failure if the change adds a name that needs a new CA. A missing wildcard only gets a notice, because
+ * `s3-domain` also lists aliases under which no client puts a bucket.
+ */
+async function requireCertifiedNames(before: Settings | undefined, after: Settings): Promise<void> {
+  // A user who may change the file need not have access to the data folder. The server warns at its start.
+  const find = (settings: Settings) => findMissingNames(settings).catch((): readonly string[] => []);
+  const known = before ? await find(before) : [];
+  const names = (await find(after)).filter((name) => !known.includes(name));
+  if (names.length === 0) return;
+  const replace = `lockholm admin ca replace --data ${quoteForShell(after.data)}`;
+  if (names.every((name) => name.startsWith('*.')))
+    return printNotice(`${describeMissingNames(names)} If clients use such names, run: ${replace}`);
+  throw new Failure(
+    `${describeMissingNames(names)} Nothing was changed. To go ahead, run this command, and then repeat yours:\n  ${replace}`,
+    EXIT_USAGE,
+  );
 }
 
 async function writeChanges(

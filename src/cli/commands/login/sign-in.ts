@@ -5,6 +5,7 @@
 
 import { awsFiles } from '@lockholm/aws-profiles/files';
 import { noRoleMessage } from '@lockholm/base/aws/no-role-message';
+import { hasNameConstraints } from '@lockholm/base/crypto/certificates';
 import { messageOf } from '@lockholm/base/errors';
 import { certificatesIn } from '@lockholm/base/files/trust/validity';
 import { caFileOf, warnOfOverrides } from '../../client/join-profiles.ts';
@@ -184,7 +185,7 @@ function showProfiles({ ca }: Server, profiles: readonly string[]): void {
     [profiles.length === 1 ? 'Profile' : 'Profiles', ...profiles],
     ['Next', exportCommand('AWS_PROFILE', profiles[0] ?? '')],
     // The AWS SDK for JavaScript ignores the profile's ca_bundle, so it needs a variable.
-    ['For Node.js', ...(forNode ? [forNode, SINGLE_PROGRAMS_ONLY] : [])],
+    ['For Node.js', ...(forNode ? [forNode, ...(hasNameConstraints(ca) ? [] : [SINGLE_PROGRAMS_ONLY])] : [])],
   ]);
   print(OLD_CLIENTS);
   warnOfOverrides([...(ca ? ['AWS_CA_BUNDLE'] : []), 'AWS_ACCESS_KEY_ID', 'AWS_DEFAULT_PROFILE']);

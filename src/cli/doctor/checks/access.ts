@@ -22,6 +22,7 @@ import { joinList } from '@lockholm/base/text/comma-list';
 import { OPERATOR } from '@lockholm/custody-rules/facts';
 import { issuerParty } from '@lockholm/custody-rules/names';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { describeMissingNames, findMissingNames, hasSigningKey } from '@lockholm/operator/tls/server-names';
 import { hostNameOf } from '@lockholm/platform/api/bucket-host';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { OURSELVES } from '../../declarations/names.ts';
@@ -58,7 +59,7 @@ const tls: Check = (doctorContext) => {
   const { settings, status, set } = doctorContext;
   const isPlain =
     (settings.tls === 'off' && settings.tlsCert === null) || status?.Endpoint.startsWith('http:');
-  if (!isPlain) return checkExpiry(doctorContext);
+  if (!isPlain) return checkCertificate(doctorContext);
   const fix =
     settings.store === null && settings.tlsCert === null
       ? set('tls=auto')
@@ -70,16 +71,29 @@ const tls: Check = (doctorContext) => {
 
 /**
  * Checks that the TLS certificate is not about to expire. With `tls: auto` it checks the CA instead, because
- * the server renews its own certificate.
+ * the server changes its own certificate, and also that the CA vouches for the server's names and no others.
  */
-function checkExpiry({ settings: { tlsCert, data }, command, set }: DoctorContext) {
+async function checkCertificate({ settings, command, set }: DoctorContext) {
+  const { tlsCert, data } = settings;
   const path = tlsCert ?? authorityPath(data);
   if (tlsCert === null && !existsSync(path))
     return skipped(`The CA certificate ${path} does not exist. The next start writes it.`);
   const validity = new Validity(readPemFile(path), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
-  const fix = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
-  return passUnless(reason !== undefined && fault(`Renew ${path}: ${reason}.`, fix));
+  const replace = command('admin', 'ca', 'replace');
+  const fix = tlsCert === null ? replace : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
+  const missingNames = await findMissingNames(settings);
+  return passUnless(
+    reason !== undefined && fault(`Renew ${path}: ${reason}.`, fix),
+    missingNames.length > 0 && problem(describeMissingNames(missingNames), replace, 'names'),
+    tlsCert === null &&
+      (await hasSigningKey(data)) &&
+      problem(
+        `The data folder has the key of ${path}, which can sign for any host. Replace the CA, restart the server, and give every client the new one.`,
+        replace,
+        'ca-key',
+      ),
+  );
 }
 
 const signIn: Check = (doctorContext) => {

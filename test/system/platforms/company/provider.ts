@@ -3,13 +3,13 @@
  * line of its input is `enable NAME` or `disable NAME`, which it repeats when that is done.
  */
 import { createInterface } from 'node:readline';
-import { openLocalAuthority } from '../../../../src/operator/tls/local-authority.ts';
 import { startOidcProvider } from '../../../support/oidc-provider.ts';
+import { openTestAuthority } from '../../../support/test-authority.ts';
 
 const [folder = '', host = ''] = process.argv.slice(2);
 const name = 'id.example.com';
 const provider = await startOidcProvider(
-  (await openLocalAuthority(folder)).issue([name]),
+  (await openTestAuthority(folder)).issue([name]),
   'http://localhost:4568/keys.example.com:4566/callback',
   { name, host, port: 443 },
 );
