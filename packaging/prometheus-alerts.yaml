@@ -324,8 +324,9 @@ groups:
         annotations:
           summary: A certificate or CA other than that of the API is expired or otherwise invalid, so new connections that need it
             fail.
-          description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm admin reload`.
-            Only `attestation-roots` needs a restart.
+          description: "Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm admin reload`.
+            Only `attestation-roots` needs a restart. For the CA of `tls: auto`, run `lockholm admin ca replace`
+            instead."
       - alert: LockholmDataFileMissing
         expr: lockholm_problem{kind="DataFileMissing"} == 1
         for: 1m
@@ -671,8 +672,9 @@ groups:
           cause: CertificateExpiring
         annotations:
           summary: A certificate has less than 14 days left, or a CA less than 90, and less than a quarter of its lifetime.
-          description: Find out why it was not renewed. `lockholm status` names the setting. Replace its files, and run `lockholm
-            admin reload`. Only `attestation-roots` needs a restart.
+          description: "Find out why it was not renewed. `lockholm status` names the setting. Replace its files, and run `lockholm
+            admin reload`. Only `attestation-roots` needs a restart. For the CA of `tls: auto`, run `lockholm admin ca
+            replace` instead."
       - alert: LockholmAuthenticationFailures
         expr: lockholm_problem{kind="AuthenticationFailures"} == 1
         for: 10m

@@ -40,6 +40,8 @@ import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
 import { commandsForNewFolders, unitText } from '../../src/cli/setup/service.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { serverNames } from '../../src/operator/tls/server-names.ts';
 import { recordDrill } from '../../src/server/drill-record.ts';
 import { findStartProblems } from '../../src/server/supervisor/check.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
@@ -47,7 +49,6 @@ import { settingRows } from '../../src/settings/table.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
-import { openTestAuthority } from '../support/test-authority.ts';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-')));
 after(() => rmSync(cwd, { recursive: true, force: true }));
@@ -302,7 +303,9 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   createSealFile(seal);
   await initRepository(backup, 'id');
   for (const copy of ['safe/seal', 'backup/seal']) copyFileSync(seal, at(copy));
-  const { cert, key } = (await openTestAuthority(data)).issue([]);
+  const { cert, key } = (
+    await openLocalAuthority(data, serverNames(loadSettings({ flags: { config }, env: {}, cwd })))
+  ).issue([]);
   writeFileSync(at('tls.pem'), cert + key);
   copyFileSync(config, at('safe/lockholm.yaml'));
   const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };

@@ -14,7 +14,6 @@ import { Certificate, id_ce_nameConstraints, NameConstraints } from '@peculiar/a
 import { DAY_MS } from '../../src/base/clock.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { type TlsCertificate, Validity } from '../../src/base/files/trust/validity.ts';
-import { registerCa } from '../../src/cli/commands/admin/ca.ts';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
 import { authorityKeyPath, authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { settleAuthority } from '../../src/operator/tls/settle-authority.ts';
@@ -23,7 +22,7 @@ import { findStartWarnings } from '../../src/server/supervisor/check.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { memoryServer } from '../backup/in-memory.ts';
 import { setUp } from '../cli/doctor-checks.ts';
-import { inThisProcess } from '../support/command-line.ts';
+import { inThisProcess, lockholm } from '../support/command-line.ts';
 import { openTestAuthority } from '../support/test-authority.ts';
 
 const SETTINGS = 'tls: auto\npublic-url: https://keys.example.com:4566\nlisten: "[2001:db8::1]:4566"';
@@ -37,13 +36,13 @@ async function install(t: TestContext) {
   const { rows } = memoryServer().source;
   const authenticator = { authenticate: async () => [Buffer.alloc(33, 1)] };
   async function start(flags = {}) {
-    await settleAuthority(load(flags), rows, authenticator as never);
+    await settleAuthority({ current: load(flags), given: load() }, rows, authenticator as never);
     const source = await apiCertificate(load(flags));
     assert.ok(source);
     return source;
   }
   const admin = (...words: string[]) =>
-    inThisProcess(words[0] === 'ca' ? registerCa : registerSet, words, { cwd });
+    words[0] === 'set' ? inThisProcess(registerSet, words, { cwd }) : lockholm(['admin', ...words], { cwd });
   return { data, config, load, start, admin, findings, ca: () => readFileSync(authorityPath(data), 'utf8') };
 }
 
@@ -111,6 +110,17 @@ test('a new CA has name constraints for the server, and a renamed machine keeps 
   assert.deepEqual(await findings('tls'), [{ Check: 'tls', Level: 'ok' }]);
 });
 
+test('a damaged or truncated ca.key stops the start, instead of serving a broken certificate', async (t) => {
+  const { data, start } = await install(t);
+  await start();
+  const blocks = readFileSync(authorityKeyPath(data), 'utf8').split(/(?=-----BEGIN)/);
+  const { cert } = (await openTestAuthority(join(data, 'other'))).issue([]);
+  for (const damaged of [blocks.slice(0, 1), blocks.slice(0, 5), blocks.with(5, cert)]) {
+    writeFileSync(authorityKeyPath(data), damaged.join(''));
+    await assert.rejects(start(), /is not the key of the CA/);
+  }
+});
+
 test('a running server has a certificate without a warning for as long as its CA has none', async (t) => {
   const { start, ca } = await install(t);
   const source = await start();
@@ -148,8 +158,10 @@ test('admin set refuses a name that needs a new CA, until the operator has chose
   const [, printed = ''] = /lockholm admin (ca replace .*)/.exec((await admin('set', change)).stderr) ?? [];
   assert.equal((await admin(...printed.split(' '))).code, 0);
   assert.equal((await admin('set', change)).code, 0);
-  const certificate = (await start()).read();
-  assert.ok(await isAccepted(certificate, ca(), 'new.example.com'));
+  // With custodians, the earlier name is in force until they approve the change.
+  const certificate = (await start({ publicUrl: 'https://old.example.com' })).read();
+  for (const name of ['old.example.com', 'new.example.com'])
+    assert.ok(await isAccepted(certificate, ca(), name), name);
 });
 
 test('a server starts with a name that its CA lacks, and doctor and serve --check report that', async (t) => {

@@ -19,6 +19,8 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
+import { filesBeside } from '../../src/cli/installation/layout.ts';
+import { whileServing } from '../../src/cli/setup/child-commands.ts';
 import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -165,6 +167,15 @@ test('the certificate of --tls auto names the server, its accounts and the conso
   for (const name of ['keys', '111122223333.keys', 'console'])
     assert.ok(certificate.checkHost(`${name}.example.com`), name);
   assert.equal(certificate.checkHost('other.example.com'), undefined);
+});
+
+test('a CA that a temporary server of init creates has the address of the setting listen', async () => {
+  const config = join(folder, 'lockholm.yaml');
+  writeFileSync(config, 'data: first\ntls: auto\nlisten: 127.0.0.2:4566\n');
+  const settings = loadSettings({ flags: { config }, env: {}, cwd: folder });
+  await whileServing({ layout: filesBeside(config), settings }, async () => undefined);
+  const source = await apiCertificate(settings);
+  assert.ok(new X509Certificate(source?.read().cert ?? '').checkIP('127.0.0.2'));
 });
 
 test('contradictory TLS settings are refused', () => {

@@ -1,6 +1,5 @@
 /** The paths of the local certificate authority's files in a data folder (local-authority.ts). */
 import { join } from 'node:path';
-import { readFileIfExists } from '@lockholm/base/files/durable-file';
 
 export const authorityPath = (data: string): string => join(data, 'tls', 'ca.pem');
 export const authorityKeyPath = (data: string): string => join(data, 'tls', 'ca.key');
@@ -12,5 +11,3 @@ export const unusedAuthorityPath = (data: string): string => join(data, 'trust-n
 export type AuthorityChoice = 'restore' | 'replace';
 /** The file with the choice, in one line. It exists until a start has carried the choice out. */
 export const authorityChoicePath = (data: string): string => join(data, 'ca-choice');
-export const readChoice = async (data: string): Promise<string | undefined> =>
-  (await readFileIfExists(authorityChoicePath(data)))?.trim();

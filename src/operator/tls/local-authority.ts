@@ -52,7 +52,6 @@ const CA_DAYS = 3650;
 const SERVER_DAYS = 397;
 /** The time between the starts of two certificates of the server. They overlap for a month. */
 const STEP_DAYS = 365;
-const SERVER_CERTIFICATES = CA_DAYS / STEP_DAYS;
 
 export interface LocalAuthority {
   /**
@@ -94,15 +93,13 @@ export async function openLocalAuthority(data: string, names: readonly string[])
 /** Whether a CA's certificate belongs to the content of `ca.key`. False if either is missing or damaged. */
 export function belongsToKeyFile(certificate = '', keyFile = ''): boolean {
   try {
-    const spki = spkiOf(createPrivateKey(keyFile));
-    const [first, ...others] = certificatesIn(keyFile);
-    const authority = spkiOfPem(Buffer.from(certificate));
-    if (first === undefined) return authority.equals(spki);
-    const spkis = [first, ...others].map(({ publicKey }) =>
-      publicKey.export({ type: 'spki', format: 'der' }),
+    const key = createPrivateKey(keyFile);
+    const certificates = [...certificatesIn(keyFile)];
+    const authority = certificates.pop()?.publicKey ?? createPublicKey(key);
+    return (
+      spkiOfPem(Buffer.from(certificate)).equals(authority.export({ type: 'spki', format: 'der' })) &&
+      certificates.every((each) => each.checkPrivateKey(key) && each.verify(authority))
     );
-    const expected = [...Array<Buffer>(SERVER_CERTIFICATES).fill(spki), authority];
-    return Buffer.concat(spkis).equals(Buffer.concat(expected));
   } catch {
     return false;
   }
@@ -111,7 +108,7 @@ export function belongsToKeyFile(certificate = '', keyFile = ''): boolean {
 /** Returns the content of `ca.key` for a new CA, whose own key is discarded. */
 function newKeyFile(names: readonly string[]): string {
   const [authorityKey, key] = [newKey(), newKey()];
-  const certificates = Array.from({ length: SERVER_CERTIFICATES }, (_, year) =>
+  const certificates = Array.from({ length: CA_DAYS / STEP_DAYS }, (_, year) =>
     certifyServer(key, names, authorityKey, year * STEP_DAYS),
   );
   return [pemOfKey(key), ...certificates, selfSigned(NAME, authorityKey, [constraintsFor(names)])].join('');

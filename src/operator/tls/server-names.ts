@@ -1,12 +1,13 @@
 /** The names and addresses for the certificate of `--tls auto`, and those that an existing CA lacks. */
 
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { certificatesIn } from '@lockholm/base/files/trust/validity';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import type { Settings } from '@lockholm/settings/settings';
-import { authorityKeyPath, readChoice } from './authority-files.ts';
+import { authorityChoicePath, authorityKeyPath } from './authority-files.ts';
 
 /** Returns the names at which the settings let clients reach the server. */
 export const serverNames = ({ listen, s3Domain, publicUrl, consoleUrl }: Settings): readonly string[] =>
@@ -26,10 +27,10 @@ export const withMachineNames = (names: readonly string[]): readonly string[] =>
 
 /**
  * Returns the names of the settings that the next start would not have in its certificate. There are none if
- * that start creates a CA, or if the CA has its key. Rejects if the CA's files cannot be read.
+ * that start writes the CA's files, or if the CA has its key. Rejects if the files cannot be read.
  */
 export async function findMissingNames(settings: Settings): Promise<readonly string[]> {
-  if (settings.tls !== 'auto' || (await readChoice(settings.data)) === 'replace') return [];
+  if (settings.tls !== 'auto' || existsSync(authorityChoicePath(settings.data))) return [];
   const [certificate] = certificatesIn((await readFileIfExists(authorityKeyPath(settings.data))) ?? '');
   if (certificate === undefined) return [];
   const listed = certificate.subjectAltName?.split(', ') ?? [];

@@ -19,17 +19,18 @@ import {
 } from '@lockholm/platform/auth/stored-authority-row';
 import { getTheft } from '@lockholm/platform/auth/theft';
 import type { RowAuthenticator, Rows } from '@lockholm/platform/database/rows-contract';
-import type { Settings } from '@lockholm/settings/settings';
+import type { LiveSettings } from '@lockholm/settings/live';
 import {
   type AuthorityChoice,
   authorityChoicePath,
   authorityKeyPath,
   authorityPath,
-  readChoice,
 } from './authority-files.ts';
 import { belongsToKeyFile, openLocalAuthority } from './local-authority.ts';
 import { serverNames } from './server-names.ts';
 import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-authority.ts';
+
+type OwnSettings = Pick<LiveSettings, 'current' | 'given'>;
 
 /**
  * Carries out the operator's choice, if there is one, and restores a lost certificate. Afterwards the data
@@ -37,12 +38,12 @@ import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-
  * @throws TlsError with the commands to choose from, if the key is missing or is not that of the stored CA.
  */
 export async function settleAuthority(
-  settings: Settings,
+  live: OwnSettings,
   rows: Rows,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  const { data } = settings;
-  await applyChoice(settings, rows, authenticator);
+  const { data } = live.current;
+  await applyChoice(live, rows, authenticator);
   const problem = await findAuthorityProblem(data, rows);
   if (problem !== undefined) throw new TlsError(problem);
   const stored = (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
@@ -70,23 +71,26 @@ export async function findAuthorityProblem(
  * the CA first, unless it is about to be replaced. Rejects like `settleAuthority`.
  */
 export async function releaseStoredAuthority(
-  settings: Settings,
+  live: OwnSettings,
   rows: Rows,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  if ((await readChoice(settings.data)) !== 'replace') await settleAuthority(settings, rows, authenticator);
+  if ((await readChoice(live.current.data)) !== 'replace') await settleAuthority(live, rows, authenticator);
   await dropStoredAuthority(rows);
 }
 
+const readChoice = async (data: string) => (await readFileIfExists(authorityChoicePath(data)))?.trim();
+
 /** The choice's file is removed last, so the next start repeats the steps after a crash. */
-async function applyChoice(settings: Settings, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
-  const { data } = settings;
+async function applyChoice(live: OwnSettings, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
+  const { data } = live.current;
   const choice = await readChoice(data);
   if (choice === undefined) return;
   if (choice === 'restore') await restoreAuthority(data, rows, authenticator);
   if (choice === 'replace') {
     await rm(authorityKeyPath(data), { force: true });
-    await openLocalAuthority(data, serverNames(settings));
+    // A name that awaits the custodians' approval is included, so that it does not need yet another CA.
+    await openLocalAuthority(data, [live.current, live.given].flatMap(serverNames));
     // While a stolen seal is in use, the new CA is not stored. The former one must not stay in its place.
     if (!(await storeAuthority(data, rows, authenticator))) await dropStoredAuthority(rows);
   }

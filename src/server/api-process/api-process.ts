@@ -120,7 +120,7 @@ export class ApiProcess {
           rotation: database.rotation,
           dropSealedRows: (rows) =>
             opening.settings.tls === 'auto'
-              ? releaseStoredAuthority(opening.settings, rows, unsealed.authenticator)
+              ? releaseStoredAuthority(live, rows, unsealed.authenticator)
               : dropStoredAuthority(rows),
         });
         await closing.disposeAsync();

@@ -62,7 +62,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   closing.defer(() => pipeline.throttled.flush());
   // In recovery mode, the row of the CA may be among those that the server refuses.
   if (settings.tls === 'auto' && !(isInRecoveryMode && existsSync(authorityKeyPath(data))))
-    await settleAuthority(settings, rows, apiProcess.authenticator);
+    await settleAuthority(live, rows, apiProcess.authenticator);
   const trust = await openTrustList({
     live,
     log,
