@@ -78,8 +78,8 @@ export const sections: readonly InitSection<InitBucket>[] = [
           };
       }
     },
-    async apply(item, calls, { each, folder }) {
-      await applyBucket(item, calls);
+    async apply(item, calls, { each, folder, wasApplied }) {
+      await applyBucket(item, calls, wasApplied);
       await each('objects', item.objects, (one) => applyObject(item.name, one, folder, calls));
     },
   },
@@ -88,7 +88,7 @@ export const sections: readonly InitSection<InitBucket>[] = [
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 
 /** Creates the bucket if it is missing, then applies its encryption, versioning, tags and policy. */
-async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> {
+async function applyBucket(wanted: InitBucket, calls: InitCalls, wasApplied: boolean): Promise<void> {
   const place = `/${encodeURIComponent(wanted.name)}`;
   // If another account owns the bucket name, try to create the bucket anyway, because that gives the clearer
   // error.
@@ -101,7 +101,7 @@ async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> 
   await applyEncryption(place, wanted, calls);
   if (wanted.versioning !== undefined) await applyVersioning(place, wanted.versioning, calls);
   if (wanted.tags !== undefined) await applyTags(place, wanted.tags, calls);
-  await applyPolicy(place, wanted, calls);
+  await applyPolicy(place, wanted, calls, wasApplied);
 }
 
 async function applyEncryption(place: string, { encryption }: InitBucket, calls: InitCalls): Promise<void> {
@@ -140,11 +140,21 @@ async function applyTags(
   await send(calls, 'PUT', `${place}?tagging`, Buffer.from(document));
 }
 
-async function applyPolicy(place: string, { policy }: InitBucket, calls: InitCalls): Promise<void> {
+/**
+ * The conditions of a file that `wasApplied` are not checked again. Refusing one of them would leave the bucket
+ * without the policy's other Denies.
+ */
+async function applyPolicy(
+  place: string,
+  { policy }: InitBucket,
+  calls: InitCalls,
+  wasApplied: boolean,
+): Promise<void> {
   if (policy === undefined) return;
   const found = await ignoreErrors(['NoSuchBucketPolicy'], send(calls, 'GET', `${place}?policy`));
-  if (found?.json === undefined || isDifferentPolicy(policy, found.json))
-    await send(calls, 'PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy))).catch(rethrowWithDetail);
+  if (found?.json !== undefined && !isDifferentPolicy(policy, found.json)) return;
+  const body = Buffer.from(JSON.stringify(policy));
+  await send(calls, 'PUT', `${place}?policy`, body, {}, { wasApplied }).catch(rethrowWithDetail);
 }
 
 /** Adds the invalid part of a policy to the message. S3 names it only in the element Detail. */
@@ -174,7 +184,7 @@ async function applyObject(
 
 /**
  * Calls the S3 operation that the HTTP method and `target` (a path and query) select. The call fails if the
- * bucket belongs to another account, regardless of the bucket policy.
+ * bucket belongs to another account, regardless of the bucket policy. `added` extends the decoded input.
  */
 async function send(
   calls: InitCalls,
@@ -182,8 +192,9 @@ async function send(
   target: string,
   body?: Buffer,
   headers?: Readonly<Record<string, string>>,
+  added?: object,
 ): Promise<S3Document> {
   const owner = { 'x-amz-expected-bucket-owner': calls.account };
   const { name, input } = await internalRequest(method, target, body, { ...headers, ...owner });
-  return calls.call<S3Document>(`s3.${name}`, { ...input });
+  return calls.call<S3Document>(`s3.${name}`, { ...input, input: Object.assign(input.input ?? {}, added) });
 }

@@ -354,6 +354,9 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 ### Differences from AWS
 
 - A bucket policy can name every S3 action of AWS, and Lockholm's own. Any other action, or a wildcard that matches none, is refused with \`MalformedPolicy\`. So is a Deny with an action that applies to none of its resources, such as \`s3:DeleteObject\` on the bucket's ARN. Unlike AWS, Lockholm accepts such an Allow. As on AWS, identity-based policies and key policies accept unknown actions.
+- As on AWS, \`PutBucketPolicy\` refuses a Deny with an unknown condition key of S3 or of another service, or with a key that one of its actions lacks, such as \`s3:prefix\` for \`s3:GetObject\`. A wildcard needs only one action with the key. An Allow is refused only if such a condition would always hold, as with \`StringNotEquals\`.
+- Unlike AWS, it also refuses these typing errors where they widen access: an \`aws:\` key or a policy variable that nearly matches a known key, a network or a misspelt boolean under a \`String\` operator, and a value of an \`Arn\` operator that is not an ARN. Other mistakes are saved, such as a wrong tag key, an empty list of values, or a variable without \`"Version": "2012-10-17"\`. The condition keys of identity-based policies and key policies are not checked.
+- These checks of conditions skip a statement that the bucket's policy already has, an init file that the server has applied before, and the Denies that \`lockholm backup retrieve\` carries over.
 - RekeyObjects is Lockholm's own operation, which is used by [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
 - UnwrapDataKey is Lockholm's own operation, which only [\`lockholm backup retrieve\`](backup.md#restoring-individual-objects) can use. That command also sends the element \`LockholmSettings\` in CreateBucket.
 - Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,

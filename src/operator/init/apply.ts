@@ -75,6 +75,7 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
       await applyEach(part, section.name, itemsOf(part.document, section), (item, path) =>
         section.apply(item, inRegion(calls, item.region), {
           history,
+          wasApplied: part.wasApplied,
           folder: part.folder,
           each: (list, items, apply) => applyEach(part, [...path, list], items, apply),
         }),

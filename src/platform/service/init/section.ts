@@ -40,6 +40,8 @@ export type InitItem = Readonly<Record<string, unknown>> & { readonly region?: s
 
 interface InitContext {
   readonly history: InitHistory;
+  /** Whether this server has started with the item's document before, possibly in an earlier release. */
+  readonly wasApplied: boolean;
   /** The folder against which relative paths are resolved. */
   readonly folder: string;
   /** Applies the items of a nested list, so that an error names the line of its item. */
