@@ -182,7 +182,7 @@ test('a CA of an earlier release signs for new names, until the command of docto
   await openTestAuthority(data);
   writeFileSync(databasePath(data), '');
   const [old, key] = [ca(), readFileSync(authorityKeyPath(data), 'utf8')];
-  assert.equal((await admin('set', 'public-url=https://new.example.com:4566')).code, 0);
+  assert.equal((await admin('set', 's3-domain=new.example.com')).code, 0);
   assert.ok(await isAccepted((await start()).read(), old, 'new.example.com'));
   assert.equal(readFileSync(authorityKeyPath(data), 'utf8'), key);
   const [finding] = await findings('tls');

@@ -26,7 +26,7 @@ const KEYS: ReadonlyMap<string, readonly string[] | 'any'> = new Map([
 ]);
 const KEY_NAMES: readonly string[] = [...KEYS.keys()];
 /** The keys of identity providers. Those of an OpenID Connect provider begin with its issuer. */
-const OF_PROVIDER = /^(?:saml:|[^:/]*\.[^:]*:|(?!aws:|s3:).*:(?:aud|sub|amr)$)/;
+const OF_PROVIDER = /^(?:saml:|[^:/.]*\.[^:]*:|(?!aws:|s3:).*:(?:aud|sub|amr)$)/i;
 const BOOLEAN_KEY = /^aws:(?:securetransport|multifactorauthpresent|viaawsservice|principalisawsservice)$/;
 /** Lockholm's own action, for which AWS lists no keys. */
 const REKEY = 's3:rekeyobjects';
@@ -89,7 +89,7 @@ const nameOf = (key: string): string => lowerCase(key).replace(/\/(.*)/s, (_, ta
 /** Returns the known key that an unknown one resembles. */
 function findMeantKey(key: string, budget: StepBudget): string | undefined {
   const name = nameOf(key);
-  if (KEYS.has(name) || OF_PROVIDER.test(name)) return undefined;
+  if (KEYS.has(name) || OF_PROVIDER.test(key)) return undefined;
   budget.spend(SEARCH_STEPS);
   const [meant] = nearest(name.replace(/tags?:.*/s, 'tag/'), KEY_NAMES);
   return meant?.replace(/\/$/, '/TAG');
@@ -105,7 +105,7 @@ function findKeyProblem(
   const actions = KEYS.get(name);
   if (actions === undefined) {
     const meant = findMeantKey(key, budget);
-    const isAccepted = name.startsWith('aws:') ? !widens || meant === undefined : OF_PROVIDER.test(name);
+    const isAccepted = name.startsWith('aws:') ? !widens || meant === undefined : OF_PROVIDER.test(key);
     if (isAccepted) return undefined;
     return `Policy has an invalid condition key: ${key}${meant ? ` (did you mean "${meant}"?)` : ''}`;
   }
