@@ -4,6 +4,8 @@ import { hash, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { retrievedBucketXml } from '../../src/s3/model/migration/retrieved-bucket.ts';
+import type { BucketRow } from '../../src/s3/model/rows.ts';
 import { lockholm } from '../support/command-line.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -127,13 +129,15 @@ describe('a customer-provided key (SSE-C)', () => {
         Effect: 'Deny',
         Principal: '*',
         Action: 's3:PutObject',
-        Resource: 'arn:aws:s3:::bucket/probe',
+        Resource: 'arn:aws:s3:::probe/*',
         Condition: { StringLike: { [`s3:${name}`]: '*' } },
       }));
-    assert.equal((await s3('PUT', '/bucket?policy', document(JSON.stringify({ Statement })))).status, 204);
-    await put('/bucket/probe', '', { 'x-amz-copy-source': '/bucket/key', ...keys });
-    await s3('DELETE', '/bucket/probe');
-    await s3('DELETE', '/bucket?policy');
+    // PutBucketPolicy refuses these keys, but the Denies of a retrieved bucket can have them.
+    const old = { encryption: { algorithm: 'AES256' } } as BucketRow;
+    const body = retrievedBucketXml(old, JSON.stringify({ Statement }));
+    assert.equal((await s3('PUT', '/probe', { body })).status, 200);
+    assert.equal((await s3('PUT', '/probe?encryption', encryption(blocked('NONE')))).status, 200);
+    await put('/probe/copy', '', { 'x-amz-copy-source': '/bucket/key', ...keys });
   });
 
   test('is required for each part, and to complete an upload that has checksums', async () => {
