@@ -12,6 +12,7 @@ import { connect, createServer } from 'node:tls';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { Certificate, id_ce_nameConstraints, NameConstraints } from '@peculiar/asn1-x509';
 import { DAY_MS } from '../../src/base/clock.ts';
+import { hasNameConstraints } from '../../src/base/crypto/certificates.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { type TlsCertificate, Validity } from '../../src/base/files/trust/validity.ts';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
@@ -90,7 +91,7 @@ test('a new CA has name constraints for the server, and a renamed machine keeps 
   const first = ca();
   const { extensions } = AsnConvert.parse(new X509Certificate(first).raw, Certificate).tbsCertificate;
   const found = extensions?.find(({ extnID }) => extnID === id_ce_nameConstraints);
-  assert.ok(found?.critical);
+  assert.ok(found?.critical && hasNameConstraints(first));
   const { permittedSubtrees = [] } = AsnConvert.parse(found.extnValue, NameConstraints);
   assert.deepEqual([...permittedSubtrees].map(({ base }) => base.dNSName ?? base.iPAddress).sort(), [
     '000000000000.localhost',
@@ -185,6 +186,7 @@ test('a CA of an earlier release signs for new names, until the command of docto
   assert.equal((await admin('set', 's3-domain=new.example.com')).code, 0);
   assert.ok(await isAccepted((await start()).read(), old, 'new.example.com'));
   assert.equal(readFileSync(authorityKeyPath(data), 'utf8'), key);
+  assert.equal(hasNameConstraints(old), false);
   const [finding] = await findings('tls');
   assert.equal(finding?.Level, 'problem');
   assert.equal((await admin(...(finding.Command ?? '').split(' ').slice(2))).code, 0);
