@@ -2,7 +2,7 @@
  * Builds X.509 certificates with an ASN.1 library, and signs them with ECDSA P-256 and SHA-256 (RFC 5758,
  * section 3.2).
  */
-import { type KeyObject, sign, X509Certificate } from 'node:crypto';
+import { type KeyObject, sign } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import {
   AlgorithmIdentifier,
@@ -20,6 +20,7 @@ import {
   Version,
 } from '@peculiar/asn1-x509';
 import { randomBytes } from './random.ts';
+import { parseX509 } from './untrusted.ts';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const attributes = { CN: '2.5.4.3', O: '2.5.4.10', OU: '2.5.4.11', description: '2.5.4.13' } as const;
@@ -57,10 +58,15 @@ export function issueCertificate(certificate: CertificateContent): string {
   return pemOf('CERTIFICATE', new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
 }
 
-/** Whether a CA's certificate, in PEM, limits the names that the CA vouches for. */
+/** Whether a CA's certificate, in PEM, limits the names that the CA vouches for. False if it is malformed. */
 export function hasNameConstraints(pem: string): boolean {
-  const { extensions } = AsnConvert.parse(new X509Certificate(pem).raw, Certificate).tbsCertificate;
-  return extensions?.some(({ extnID }) => extnID === id_ce_nameConstraints) ?? false;
+  try {
+    const der = parseX509(pem)?.raw;
+    const extensions = der && AsnConvert.parse(der, Certificate).tbsCertificate.extensions;
+    return extensions?.some(({ extnID }) => extnID === id_ce_nameConstraints) ?? false;
+  } catch {
+    return false;
+  }
 }
 
 /** Builds an X.501 name with one UTF-8 attribute per component, in the given order. */
