@@ -317,21 +317,22 @@ test('the log links a copy to the bucket that it was in, also if that is deleted
 });
 
 test('a policy cannot test the token, because its author could then guess it', async () => {
-  const recorded = { ...wholeBucket, Bucket: 'gone', ToBucket: 'second' };
-  const { Token } = await callOperator(data, 'RetrieveObjects', recorded);
-  const Condition = { StringLike: { [`s3:${sourceHeaders.retrieval}`]: `${Token[0]}*` } };
+  const Condition = { StringLike: { [`s3:${sourceHeaders.retrieval}`]: '*' } };
   const deny = {
     Effect: 'Deny',
     Principal: '*',
     Action: 's3:*',
-    Resource: 'arn:aws:s3:::second/*',
+    Resource: 'arn:aws:s3:::probe/*',
     Condition,
   };
-  await s3.putBucketPolicy({ Bucket: 'second', Policy: policyOf(deny) });
+  // PutBucketPolicy refuses this key, but the Denies of a retrieved bucket can have it.
+  await createWith('probe', deny);
+  const recorded = { ...wholeBucket, Bucket: 'gone', ToBucket: 'probe' };
+  const { Token } = await callOperator(data, 'RetrieveObjects', recorded);
   await stating({
     [sourceHeaders.retrieval]: Token,
     [sourceHeaders.history]: contextOf({ earlier: [] }),
-  }).createMultipartUpload({ Bucket: 'second', Key: 'any' });
+  }).createMultipartUpload({ Bucket: 'probe', Key: 'any' });
 });
 
 test('bad input and another account are refused, and so is a rule that would expire the objects', async () => {
