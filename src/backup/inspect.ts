@@ -5,7 +5,6 @@ import { type RepositoryIdentity, readIdentity } from './repository/identity.ts'
 
 export { IDENTITY_FILE } from './repository/identity.ts';
 export { backupReserveOf } from './repository/reserve-size.ts';
-export { needsNewRepository } from './restore/pending-restore.ts';
 export {
   findUnmovableEntries,
   isInRecoveryMode,

@@ -66,13 +66,6 @@ export interface PendingRestore extends RestoreOrigin {
  */
 export const isInPlace = ({ store }: PendingRestore): boolean => store === 'in-place' || store === 'kept';
 
-/**
- * Whether the server cannot continue the backup that it was restored from. That is so for a copy or an
- * on-demand backup, and for a state from before a theft, a rotation of the seal or damage to the repository.
- */
-export const needsNewRepository = ({ newestPoint, mayLackFacts }: PendingRestore): boolean =>
-  newestPoint === null && mayLackFacts === true;
-
 export const isOfSingleServer = ({ store }: PendingRestore): boolean =>
   store === undefined || store === 'kept';
 

@@ -9,7 +9,6 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { needsNewRepository } from '@lockholm/backup/inspect';
 import {
   carryOver,
   folderRepository,
@@ -35,6 +34,7 @@ import { printNotice, quoteForShell } from '../terminal/output.ts';
 import { refusal } from '../terminal/refusal.ts';
 import { textForRecoveryFolder } from './folder-settings.ts';
 import { hasDataRefusal, type RestorePlan } from './plan.ts';
+import { needsNewRepository } from './promotion.ts';
 
 /**
  * The file in the recovery folder that describes the repository that the last restore has left. Its two lines

@@ -64,3 +64,10 @@ export function describeLockedKeyStores({
     ),
   ];
 }
+
+/**
+ * Whether the server cannot continue the backup that it was restored from. That is so for a copy or an
+ * on-demand backup, and for a state from before a theft, a rotation of the seal or damage to the repository.
+ */
+export const needsNewRepository = ({ newestPoint, mayLackFacts }: PendingRestore): boolean =>
+  newestPoint === null && mayLackFacts === true;

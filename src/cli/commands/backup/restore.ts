@@ -6,7 +6,6 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { needsNewRepository } from '@lockholm/backup/inspect';
 import type { PendingRestore, RestoreResult } from '@lockholm/backup/restore';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { parseIsoDate } from '@lockholm/base/clock';
@@ -24,7 +23,7 @@ import {
   restoreDataFolder,
   showUnlistedHosts,
 } from '../../restore/data-folder.ts';
-import { rollbackWarnings } from '../../restore/promotion.ts';
+import { needsNewRepository, rollbackWarnings } from '../../restore/promotion.ts';
 import { installSealCommand } from '../../restore/seal-advice.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
