@@ -2,8 +2,12 @@
  * Runs Lockholm commands and temporary servers as child processes of `lockholm init`. By default they run as
  * the service will: as the service's user, and without `LOCKHOLM_*` variables.
  */
+
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { isLoopback } from '@lockholm/base/net/loopback';
 import { hardened } from '@lockholm/base/processes/hardening';
 import { programFile } from '@lockholm/base/program-file';
 import { isAnyAddress } from '@lockholm/operator/tls/server-names';
@@ -18,6 +22,11 @@ const START_MS = 120_000;
 const LOOPBACK = '--listen=127.0.0.1:0';
 /** The flags of a temporary server. Clients must not reach it yet, and the real ports may be in use. */
 const PRIVATE = ['--admin-listen=', '--console-listen=off', '--nodes=1'];
+
+const mayBeOwnAddress = (host: string): boolean =>
+  isIP(host) === 0 ||
+  isLoopback(host) ||
+  Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
 
 function launch(words: readonly string[], user: ReturnType<typeof findServiceUser>) {
   const env = Object.fromEntries(
@@ -74,7 +83,8 @@ async function runCommand(
 export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> {
   const { as, xksListen, tls, listen } = site.settings;
   // This start may create the CA, whose names are final. They must include the address that `listen` names.
-  const needsOwnAddress = tls === 'auto' && !isAnyAddress(listen.host);
+  // A machine that replaces a lost one may not have that address yet.
+  const needsOwnAddress = tls === 'auto' && !isAnyAddress(listen.host) && mayBeOwnAddress(listen.host);
   const address = needsOwnAddress ? `--listen=${hostAndPort({ ...listen, port: 0 })}` : LOOPBACK;
   const ports =
     as === 'server'

@@ -225,7 +225,7 @@ async function restoreWithMatchingSeal(
 
 /**
  * Runs `work` while the server runs. A system service is started, and keeps running. Without a system
- * service, a temporary server listens on loopback. If starting the server may need a person, it returns that
+ * service, a temporary server listens on a random port. If starting the server may need a person, it returns that
  * step instead.
  */
 async function withServer(
@@ -245,6 +245,6 @@ async function withServer(
     return manualStep(
       'The server must run for the remaining steps. Start it, and unseal it if it waits for that:',
     );
-  listStep('start', 'a temporary server on loopback');
+  listStep('start', 'a temporary server on a random port');
   return whileServing(plan, work);
 }
