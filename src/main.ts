@@ -105,8 +105,8 @@ const volumeHost: VolumeHostParts = {
 };
 
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
-const runHsms: Runner = async (given, { servers }) =>
-  (await import('@lockholm/cli/commands/machine/hsm-host')).runHsmHost(hsmHost, given, servers);
+const runHsms: Runner = async (given, settings) =>
+  (await import('@lockholm/cli/commands/machine/hsm-host')).runHsmHost(hsmHost, given, settings);
 
 /** The function with which `serve` runs each kind of host. Each imports only its own code. */
 const runners: Readonly<Record<KindName, Runner>> = {
@@ -286,6 +286,11 @@ const commands = new Map<string, Register>([
   [
     'admin reload',
     async (program) => (await import('@lockholm/cli/commands/admin/reload')).registerReload(program),
+  ],
+  [
+    'admin heartbeat',
+    async (program) =>
+      (await import('@lockholm/cli/commands/admin/heartbeat')).registerHeartbeat(program, settingsFor),
   ],
   [
     'admin upgrade',

@@ -88,6 +88,10 @@ export interface ServerFacts {
   readonly sandbox?: () => Promise<SandboxStatus>;
   /** The URL of metrics and probes, if they are served. */
   readonly adminEndpoint: string | undefined;
+  /** `last` is when the metrics were last served, in milliseconds since the epoch. */
+  readonly scrapes?: { readonly last?: number };
+  /** Present if this node has a heartbeat URL. `problem` is why its last call failed. */
+  readonly heartbeat?: { readonly problem: string | undefined } | undefined;
   /** The URL and endpoint of the bucket that has the content of objects, if any. */
   readonly objectBucket?: string;
   /** Present on a node of a high-availability cluster. */

@@ -62,6 +62,8 @@ export function loadSettings(sources: SettingSources): Settings {
   problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
   problems.push(...volumeProblems(settings), ...keyHostProblems(settings), ...issuerFileProblems(settings));
   problems.push(...signInProblems(settings));
+  if (settings.heartbeatUrlFile !== null && settings.as !== 'server' && settings.as !== 'tenant-hsm-host')
+    problems.push(`heartbeat-url-file: a ${settings.as} has no heartbeat, because its server's covers it`);
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }

@@ -41,6 +41,7 @@ import {
 import { auditRows } from './rows/audit.ts';
 import { backupRows } from './rows/backup.ts';
 import { consoleRows } from './rows/console.ts';
+import { heartbeatRows } from './rows/heartbeat.ts';
 import { issuerRows } from './rows/issuers.ts';
 import { machineRows, machinesList } from './rows/machines.ts';
 import { objectRows } from './rows/objects.ts';
@@ -148,6 +149,7 @@ const declarations = {
     isShared: false,
     restoredFrom: { folder: 'harmless' },
   }),
+  ...heartbeatRows,
   ...consoleRows,
   ...xksRows,
   volumeListen: setting({

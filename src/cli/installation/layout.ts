@@ -13,7 +13,7 @@ export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
 /** The name of the service that runs the routine checks, and of its timer. */
 export const CHECKS = 'lockholm-check';
 
-/** Returns the paths of the files that belong to a configuration file. None of those files is secret. */
+/** Returns the paths of the files that belong to a configuration file. Only heartbeat URLs are secret. */
 export function filesBeside(settings: string) {
   const isSystem = settings === SYSTEM_FILE;
   const folder = isSystem ? '/etc/lockholm' : dirname(settings);
@@ -25,6 +25,8 @@ export function filesBeside(settings: string) {
     unit: join(units, 'lockholm.service'),
     checkUnit: join(units, `${CHECKS}.service`),
     checkTimer: join(units, `${CHECKS}.timer`),
+    checkVariables: join(folder, `${CHECKS}.conf`),
+    heartbeatUrl: join(folder, 'heartbeat-url'),
     rules: join(folder, 'custodian-rules.yaml'),
     request: join(folder, 'custodians.json'),
     prometheus: join(folder, 'prometheus.yaml'),

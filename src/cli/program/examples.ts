@@ -158,6 +158,7 @@ machine revoke-access
 
 admin set log-level=debug
 admin wait
+admin heartbeat --config /etc/lockholm.yaml
 admin reload
 admin reload --request settings.json --by ana --reason "Pods sign in"
 admin upgrade --config /etc/lockholm/lockholm.yaml

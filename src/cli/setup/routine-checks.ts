@@ -36,6 +36,8 @@ After=lockholm.service
 Type=oneshot
 ExecStart=${unitCommand(site.layout, 'audit verify --confined --quiet')}
 ExecStart=${unitCommand(site.layout, isAnotherNode ? 'doctor --another-node' : 'doctor')} $DOCTOR_OPTIONS
+ExecStopPost=-${unitCommand(site.layout, 'admin heartbeat')}
+EnvironmentFile=-${site.layout.checkVariables.replaceAll('%', '%%')}
 Nice=10
 ${confinement.join('\n')}
 `;

@@ -73,6 +73,10 @@ const output = structure(
     UptimeSeconds: count,
     Endpoint: text,
     AdminEndpoint: text,
+    /** When the metrics were last served. Absent if that has not happened since the start. */
+    LastScrape: text,
+    /** Present if this node has a heartbeat URL. `Problem` is why its last call failed. */
+    Heartbeat: structure({ Problem: text }, ['Problem']),
     /** Absent for a server on SQLite. */
     Nodes: listOf(node),
     /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent if it is not known. */
@@ -182,6 +186,8 @@ const output = structure(
     'DigestFallback',
     'DiskProblem',
     'Domain',
+    'Heartbeat',
+    'LastScrape',
     'Nodes',
     'Notices',
     'ObjectBucket',
@@ -233,6 +239,7 @@ export const getStatus = (parts: OperatorParts) =>
         UptimeSeconds: Math.max(0, Math.floor((clock.now() - server.started) / 1000)),
         Endpoint: server.endpoint(),
         ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
+        ...describeMonitoring(server),
         ...(server.node && { Nodes: await describeNodes(server.node) }),
         ...(server.database && { Database: await describeDatabase(server.database) }),
         ...describeProblems(problems),
@@ -341,6 +348,11 @@ async function describeNodes({ name, election }: NonNullable<ServerFacts['node']
     };
   });
 }
+
+const describeMonitoring = ({ scrapes, heartbeat }: ServerFacts): Pick<Status, 'LastScrape' | 'Heartbeat'> => ({
+  ...(scrapes?.last !== undefined && { LastScrape: isoTime(scrapes.last) }),
+  ...(heartbeat && { Heartbeat: heartbeat.problem === undefined ? {} : { Problem: heartbeat.problem } }),
+});
 
 const describeAccess = ({ dev, anonymousRequests, trustedProxies, adminListen }: AccessSettings) => ({
   Dev: dev,

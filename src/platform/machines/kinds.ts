@@ -151,7 +151,7 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     owner: 'tenant',
     // Even root gets a user unit, because the AWS profile is in a home folder.
     unit: { manager: 'user', reload: NO_RELOAD, guide: GUIDE },
-    settings: ['seal', 'devices'],
+    settings: ['seal', 'devices', 'heartbeat-url-file'],
     seal: 'without-copy',
     enrollment: 'profile',
     perServer: 'several',

@@ -69,6 +69,7 @@ function createHandler(monitoring: MonitoredApiProcess): RequestListener {
     if (path === '/readyz') return answerReadiness(url);
     if (path !== '/metrics') return plain(404, 'Served here: GET /metrics, /livez and /readyz.');
     const registry = await collect();
+    monitoring.scrapes.last = monitoring.clock.now();
     return { status: 200, contentType: registry.contentType, body: await registry.metrics() };
   };
   return async (request, response) => {

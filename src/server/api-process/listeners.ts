@@ -228,6 +228,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
         if (!(error instanceof RefusedRowError)) throw error;
       });
   isStarting = false;
+  if (monitoring.heartbeat !== undefined) closing.defer(monitoring.heartbeat.start());
   return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
 

@@ -13,6 +13,7 @@ import { Monitor } from '@lockholm/operator/monitoring/monitor';
 import { isOperatorAccount } from '@lockholm/operator/monitoring/own-accounts';
 import type { WatchedServer } from '@lockholm/operator/problems';
 import { readLastDrill } from '../drill-record.ts';
+import { createHeartbeat } from './heartbeat.ts';
 import type { MonitoredApiProcess, ServingApiProcess } from './stages.ts';
 
 const MEASURE_MS = 10_000;
@@ -58,5 +59,5 @@ export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
   const monitor = new Monitor([...apiProcess.host.running, own, ...apiProcess.others], log, (account) =>
     isOperatorAccount(apiProcess.rows, apiProcess.live.current.facts, account),
   );
-  return { ...watched, monitor };
+  return { ...watched, monitor, heartbeat: createHeartbeat(apiProcess, monitor), scrapes: {} };
 }

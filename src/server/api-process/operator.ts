@@ -74,6 +74,8 @@ async function serverFacts(apiProcess: MonitoredApiProcess, endpoints: Endpoints
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
     ...apiProcess.databaseWatch.facts,
     problems: () => apiProcess.monitor.inspect(),
+    heartbeat: apiProcess.heartbeat,
+    scrapes: apiProcess.scrapes,
     certificates: () => apiProcess.trust.entries(),
     measureDisks: apiProcess.measureDisks,
     diskProblem: () => apiProcess.disks.problem ?? s3.disk.problem,

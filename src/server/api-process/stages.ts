@@ -20,6 +20,7 @@ import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import type { OpenCustodians } from '@lockholm/operator/custodians/start';
 import type { EngineWatch } from '@lockholm/operator/engine-watch';
 import type { FailedAuthentication } from '@lockholm/operator/monitoring/failed-authentication';
+import type { Heartbeat } from '@lockholm/operator/monitoring/heartbeat';
 import type { Monitor } from '@lockholm/operator/monitoring/monitor';
 import type { NodeHealth, WatchedServer } from '@lockholm/operator/problems';
 import type { HttpListener } from '@lockholm/platform/api/http/listener';
@@ -193,6 +194,10 @@ export interface MonitoredApiProcess extends ServingApiProcess {
   readonly findFailedDrill: WatchedServer['findFailedDrill'];
   readonly health: NodeHealth;
   readonly monitor: Monitor;
+  /** Present if this node has a heartbeat URL. */
+  readonly heartbeat: Heartbeat | undefined;
+  /** `last` is when the metrics were last served, in milliseconds since the epoch. */
+  readonly scrapes: { last?: number };
 }
 
 /** The result of `startListening`. */

@@ -21,7 +21,7 @@ export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;
  * commands reach that node. Rejects with ListenError.
  */
 export async function placeNodes(settings: Settings, data: string): Promise<readonly NodePlace[]> {
-  const { nodes, listen, xksListen, adminListen } = settings;
+  const { nodes, listen, xksListen, adminListen, heartbeatUrlFile } = settings;
   if (nodes === 1) return [{ data }];
   const shared = {
     listen: await share(listen, '--listen'),
@@ -34,6 +34,8 @@ export async function placeNodes(settings: Settings, data: string): Promise<read
     // Each node gets its own admin port, because a scrape of the metrics or a health probe must always reach
     // the same node.
     adminListen: adminListen && { ...adminListen, port: adminListen.port && adminListen.port + index },
+    // Each node needs its own heartbeat URL, or the others would hide its silence.
+    heartbeatUrlFile: heartbeatUrlFile && (index === 0 ? heartbeatUrlFile : `${heartbeatUrlFile}.${index + 1}`),
   }));
 }
 

@@ -1,6 +1,6 @@
 /**
  * Declares the settings of the forward proxy for the server's outgoing requests: to buckets, to OIDC issuers,
- * and to witnesses (the services that cosign the audit log).
+ * to witnesses (the services that cosign the audit log), and to the heartbeat URL.
  */
 import { PROXY_URL_FORM, parseProxyUrl } from '@lockholm/base/net/proxy';
 import { list, type Parser } from '../parsers.ts';
@@ -34,7 +34,7 @@ export const proxyRows = {
     ...facts,
     takes: '<url>',
     description:
-      'the proxy for outgoing HTTPS requests to buckets, OIDC issuers and witnesses; see docs/deployment/tls-and-proxies.md#outgoing-proxies',
+      'the proxy for outgoing HTTPS requests to buckets, OIDC issuers, witnesses and the heartbeat URL; see docs/deployment/tls-and-proxies.md#outgoing-proxies',
     parse: proxyUrl,
     isSecret: true,
   }),

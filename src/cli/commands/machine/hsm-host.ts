@@ -6,6 +6,7 @@ import type { BackupTarget } from '@lockholm/keys/hsm-host/backup-target';
 import type { HostFolder, ServedHsms } from '@lockholm/server/supervisor/served-hsms';
 import type { Settings } from '@lockholm/settings/settings';
 import { peekSettings } from '@lockholm/settings/sources';
+import { startHostHeartbeat } from '../../enrollment/host-heartbeat.ts';
 import type { AddOptions } from '../../enrollment/tenant-host.ts';
 import { addAtStart, defaultListen, openHostServer } from '../../enrollment/tenant-host.ts';
 import type { Flags } from '../../program/program.ts';
@@ -28,8 +29,9 @@ export interface HsmHostParts {
 export async function runHsmHost(
   { inspect, start }: HsmHostParts,
   flags: Flags,
-  { profile, zones, address }: Settings['servers'],
+  settings: Settings,
 ): Promise<void> {
+  const { profile, zones, address } = settings.servers;
   const { config, listen = process.env.LOCKHOLM_LISTEN } = flags;
   const hasListen = listen !== undefined || (config !== undefined && 'listen' in peekSettings(config));
   const folder = await inspect(flags);
@@ -53,7 +55,9 @@ export async function runHsmHost(
         ? '\n\nThe seal is stored beside the HSMs, and unlocks those in automatic unlock mode. Keep it elsewhere with --seal.'
         : ''),
   );
+  const stopHeartbeat = startHostHeartbeat(settings);
   const { exitCode, refusal } = await host.stopped;
+  stopHeartbeat();
   if (refusal !== undefined) throw new Failure(refusal);
   process.exitCode = exitCode;
 }

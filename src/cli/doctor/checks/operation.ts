@@ -167,15 +167,35 @@ privateNetworks.addSubnet('fc00::', 7, 'ipv6');
 const isPrivate = (host: string): boolean =>
   isLoopback(host) || privateNetworks.check(host, isIP(host) === 6 ? 'ipv6' : 'ipv4');
 
-const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
+/** How long ago a scrape of the metrics may be, to count as a sign that Prometheus watches the server. */
+const RECENT_SCRAPE_MS = 15 * 60_000;
+
+const monitoring: Check = ({ settings: { adminListen, heartbeatUrlFile }, status, set, command }) => {
   const fix = set('admin-listen=127.0.0.1:9466');
-  // Prefer the running server's status, because its listener may have been given on the command line.
-  if (status === undefined ? adminListen === null : status.AdminEndpoint === undefined)
-    return problem('No metrics are served, so no alert can fire.', fix);
+  // Prefer the running server's status, because its settings may have been given on the command line.
+  const hasMetrics = status === undefined ? adminListen !== null : status.AdminEndpoint !== undefined;
+  const hasHeartbeat = status === undefined ? heartbeatUrlFile !== null : status.Heartbeat !== undefined;
+  if (!hasMetrics && !hasHeartbeat)
+    return problem('The server has no heartbeat and serves no metrics, so no alert can fire.', fix);
   const open = [adminListen?.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
+  const undelivered = status?.Heartbeat?.Problem;
+  const isScraped = status?.LastScrape && Date.now() - Date.parse(status.LastScrape) < RECENT_SCRAPE_MS;
   return passUnless(
     open !== undefined &&
       problem(`Metrics have no authentication, and ${open} is not a private address.`, fix, 'public'),
+    undelivered !== undefined &&
+      problem(
+        `The last heartbeat was not delivered: ${undelivered}. Fix that as docs/operations/heartbeat.md describes, and check again after a minute:`,
+        command('doctor'),
+        'heartbeat',
+      ),
+    status !== undefined &&
+      !hasHeartbeat &&
+      !isScraped &&
+      note(
+        'Nobody is notified of trouble: the server has no heartbeat, and its metrics were not scraped recently. See docs/operations/heartbeat.md.',
+        set('heartbeat-url-file=FILE'),
+      ),
   );
 };
 
