@@ -200,7 +200,7 @@ test('the weekly checks start with the server, and run as its user, in its sandb
   const site = { settings: (await planOf({})).settings, layout: filesBeside('/etc/lockholm.yaml') };
   assert.match(unitText(site), /^Wants=.* lockholm-check\.timer$/m);
   const unit = checkUnitText(site);
-  assert.deepEqual(unit.match(/(?<=^Exec\w+=(?:"[^"]+"|[^"\s]+) )\w+/gm), ['audit', 'doctor']);
+  assert.deepEqual(unit.match(/(?<=^Exec\w+=(?:"[^"]+"|[^"\s]+) )\w+/gm), ['audit', 'doctor', 'admin']);
   assert.match(unit, /^User=lockholm$.*^NoNewPrivileges=yes$/ms);
   assert.doesNotMatch(unit, /^Restart|WantedBy/m);
 });

@@ -140,6 +140,7 @@ async function restoreNodes(t: TestContext): Promise<Settings> {
       'public-url': 'https://keys.test:4566',
       listen: '127.0.0.1:0',
       'admin-peers': unused,
+      'heartbeat-url-file': write('files/heartbeat-url', `http://${unused}/check`),
       'console-listen': 'off',
       'tls-cert': write('files/tls.pem', cert),
       'tls-key': write('files/tls.key', key),

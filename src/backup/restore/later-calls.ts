@@ -32,6 +32,8 @@ export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): Lat
   if (readOnly || errorCode !== undefined) return undefined;
   const body = parseBody(event);
   if (account === OPERATOR_ACCOUNT && body?.userIdentity.type === 'AWSService') return undefined;
+  // A tenant's HSM host reads its state with this call for each heartbeat.
+  if (name === 'ReportHsmMachine' && body?.requestParameters?.endpoint === undefined) return undefined;
   // The envelope (the part of an event without personal data) names only KMS keys. Users, roles and buckets
   // are in the body.
   return {

@@ -349,7 +349,10 @@ async function describeNodes({ name, election }: NonNullable<ServerFacts['node']
   });
 }
 
-const describeMonitoring = ({ scrapes, heartbeat }: ServerFacts): Pick<Status, 'LastScrape' | 'Heartbeat'> => ({
+const describeMonitoring = ({
+  scrapes,
+  heartbeat,
+}: ServerFacts): Pick<Status, 'LastScrape' | 'Heartbeat'> => ({
   ...(scrapes?.last !== undefined && { LastScrape: isoTime(scrapes.last) }),
   ...(heartbeat && { Heartbeat: heartbeat.problem === undefined ? {} : { Problem: heartbeat.problem } }),
 });

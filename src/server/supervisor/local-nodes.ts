@@ -35,7 +35,8 @@ export async function placeNodes(settings: Settings, data: string): Promise<read
     // the same node.
     adminListen: adminListen && { ...adminListen, port: adminListen.port && adminListen.port + index },
     // Each node needs its own heartbeat URL, or the others would hide its silence.
-    heartbeatUrlFile: heartbeatUrlFile && (index === 0 ? heartbeatUrlFile : `${heartbeatUrlFile}.${index + 1}`),
+    heartbeatUrlFile:
+      heartbeatUrlFile && (index === 0 ? heartbeatUrlFile : `${heartbeatUrlFile}.${index + 1}`),
   }));
 }
 
