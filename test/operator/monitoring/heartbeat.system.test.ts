@@ -1,6 +1,6 @@
 /** The heartbeats of a sandboxed server, of its weekly check and of a tenant's HSM host. */
 import assert from 'node:assert/strict';
-import { globSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -64,6 +64,7 @@ function configure(data: string): void {
 
 before(async () => {
   configure('data');
+  for (const name of ['disk', 'seal']) mkdirSync(at(name));
   await run(['backup', 'init', at('disk/backup')]);
   server = await startServer({ data: at('data'), args: settings, env: receiver.env });
 });
