@@ -14,6 +14,7 @@ test('undone revocations are listed with their targets and parameters, and uploa
     { name: 'DeleteUserPolicy', resources: [user], requestParameters: { policyName: 'read' } },
     { name: 'PutObject' },
     { name: 'Encrypt', readOnly: true },
+    { name: 'ReportHsmMachine' },
     { name: 'DisableKey', errorCode: 'NotFoundException' },
     { name: 'ServerStarted', account: OPERATOR_ACCOUNT, caller: { ...caller, type: 'AWSService' } },
     { name: 'RevokeSessions', account: OPERATOR_ACCOUNT, caller: { ...caller, type: 'Operator' } },

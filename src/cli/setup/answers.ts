@@ -51,6 +51,10 @@ export function readAnswers(flags: Answers, source: Pick<SettingSources, 'config
   return answers;
 }
 
+/** Returns the questions that apply, and have neither an answer nor a default. */
+export const findMissingAnswers = (given: Answers, asked = questions): readonly Question[] =>
+  asked.filter(({ key, applies, fallback }) => (applies?.(given) ?? true) && !(key in given) && !fallback);
+
 /**
  * Adds the defaults to the answers. If a required answer is missing, it prompts for all unanswered questions,
  * or rejects with Failure if there is no terminal.
@@ -63,7 +67,7 @@ export async function completeAnswers(
   const answers = { ...given };
   const applies = (question: Question) => question.applies?.(answers) ?? true;
   const isOpen = (question: Question) => applies(question) && !(question.key in answers);
-  const missing = asked.filter((question) => isOpen(question) && !question.fallback);
+  const missing = findMissingAnswers(given, asked);
   const flags = missing.map(({ key, takes, text }) => `\n  --${key} ${takes}: ${text}`).join('');
   const instead = `There is no terminal to ask on, so give these too:${flags}`;
   for (const question of asked) {

@@ -371,6 +371,8 @@ export const questions: readonly Question[] = [
     fallback: none,
   },
   ...signInQuestions,
+  // heartbeat.ts prompts for the URL itself.
+  ...setting('heartbeat-url-file', { applies: never }),
   ...setting('hsm-allow-list', { fallback: none, isForProviders: true }),
   {
     key: 'custodians',

@@ -158,6 +158,8 @@ export function showNextSteps(plan: Plan): void {
       `On each further machine, put the settings, the ${hasSeal ? 'seal' : 'pre-shared key'} and the other files that they name at the same paths, then:\n` +
         `  lockholm init --another-node${layout.isSystem ? '' : ` --folder ${quoteForShell(layout.folder)}`}`,
     );
+  if (settings.store !== null && settings.heartbeatUrlFile !== null)
+    print(`Do not copy ${settings.heartbeatUrlFile}. Each node needs its own URL in that file.`);
   const [domain] = settings.s3Domain;
   if (domain !== undefined)
     print(

@@ -3,7 +3,7 @@ import { type CommandUnknownOpts, Help, type Option } from 'commander';
 
 /** The options of a single server under each heading, in the order of the help. */
 const ORDINARY = {
-  'General:': ['answers', 'dry-run', 'folder'],
+  'General:': ['answers', 'dry-run', 'folder', 'heartbeat-url-file'],
   'Network and TLS:': ['public-url', 'tls-cert', 'tls-key'],
   'Data and seal:': ['data', 'seal', 'seal-needs', 'seal-command', 'recovery-folder'],
   'Backup:': ['backup', 'backup-endpoint', 'backup-credentials'],

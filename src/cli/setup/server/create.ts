@@ -9,6 +9,7 @@ import { terminal } from '../../terminal/prompt.ts';
 import { refusal } from '../../terminal/refusal.ts';
 import { completeAnswers } from '../answers.ts';
 import { type Codes, enrollsKeyHost, keySteps, planEnrollments } from '../enrollments.ts';
+import { askForHeartbeatUrl, heartbeatStep } from '../heartbeat.ts';
 import { type Plan, planServer } from '../plan.ts';
 import { checkKeyHost, checkPlan, requireSameAnswers, writtenSettings } from '../preflight.ts';
 import { hideProxyCredentials, proxyAnswers, withEnvironmentProxies } from '../proxy.ts';
@@ -44,11 +45,15 @@ export async function createServer(flags: Answers, codes: Codes, isDryRun: boole
   if (terminal.input.isTTY)
     print(`\nTo repeat this without questions:\n  ${repeatCommand(answers, codes)}\n`);
   const checkedAnswers = await checkAnswers(withDetected(answers, layout), layout, isDryRun);
-  const plan = planServer(checkedAnswers);
+  // Ask after the checks, because the command that repeats a refused setup cannot contain the URL.
+  const url = await askForHeartbeatUrl(given, layout, terminal);
+  const allAnswers = { ...checkedAnswers, ...(url && { 'heartbeat-url-file': layout.heartbeatUrl }) };
+  const plan = planServer(allAnswers);
   if (!enrollsKeyHost(enrollments)) await checkKeyHost(plan);
   if (plan.signIn !== undefined) showAdministrators(plan.signIn);
-  await runSteps(serverSteps(plan, keySteps(plan, enrollments)), isDryRun);
-  showSummary(plan, checkedAnswers, isDryRun);
+  const secretSteps = [...keySteps(plan, enrollments), ...(url ? [heartbeatStep(plan, url)] : [])];
+  await runSteps(serverSteps(plan, secretSteps), isDryRun);
+  showSummary(plan, allAnswers, isDryRun);
 }
 
 /** Adds the hosts of `--machine` to the answers, as the setting `machines`. Throws Failure. */
@@ -108,11 +113,12 @@ function showSummary(plan: Plan, answers: Answers, isDryRun: boolean): void {
 
 /**
  * Adds the proxy settings from the environment to the answers. If an earlier run has written the
- * configuration file, its proxies and its CA for SSO are kept instead.
+ * configuration file, its proxies, its CA for SSO and its heartbeat are kept instead.
  */
 function withDetected(answers: Answers, layout: Layout): Answers {
   if (!existsSync(layout.settings)) return withEnvironmentProxies(answers);
   const written = writtenSettings(layout);
   const ca = written.signInCa === null ? {} : { 'sign-in-ca': written.signInCa };
-  return { ...proxyAnswers(written), ...ca, ...answers };
+  const heartbeat = written.heartbeatUrlFile && { 'heartbeat-url-file': written.heartbeatUrlFile };
+  return { ...proxyAnswers(written), ...ca, ...heartbeat, ...answers };
 }
