@@ -50,6 +50,7 @@ settings:
   - public-url
   - admin-listen
   - admin-peers
+  - heartbeat-url-file
   - console-listen
   - console-url
   - xks-listen

@@ -6,6 +6,8 @@ import { Heartbeat, type HeartbeatProblem } from '@lockholm/operator/monitoring/
 import type { Settings } from '@lockholm/settings/settings';
 import { describeOwnMachine, openHostClient } from './host-credential.ts';
 
+const log = createLog('hsm-machine');
+
 /** Each beat asks the server for the host's state, which adds an event to the account's audit log. */
 const EVERY_MINUTES = 5;
 
@@ -17,7 +19,7 @@ export function startHostHeartbeat(settings: Settings): () => void {
     file,
     everyMinutes: EVERY_MINUTES,
     proxies: proxiesIn(withCommandProxies(settings)),
-    log: createLog('hsm-machine'),
+    onUndelivered: (problem) => log('heartbeat-not-delivered', { problem }),
     inspect: async () => findHostProblems(await describeHost(data).catch(() => undefined)),
   }).start();
 }

@@ -6,7 +6,6 @@
  * a problem that ends by itself should wake nobody.
  */
 import { messageOf } from '@lockholm/base/errors';
-import type { Log } from '@lockholm/base/log';
 import type { Proxies } from '@lockholm/base/net/proxy';
 import { repeat } from '@lockholm/base/scheduling/repeat';
 import { readHeartbeatUrl, sendHeartbeat } from './heartbeat-url.ts';
@@ -22,7 +21,8 @@ export interface HeartbeatParts {
   readonly file: string;
   readonly everyMinutes: number;
   readonly proxies: Proxies;
-  readonly log: Pick<Log, 'warn' | 'info'>;
+  /** Called when calls begin to fail, or fail for another reason than before. */
+  onUndelivered(problem: string): void;
   /** Returns the present problems, or undefined while this machine must not call the URL at all. */
   inspect(): Promise<readonly HeartbeatProblem[] | undefined>;
 }
@@ -60,7 +60,9 @@ export class Heartbeat {
     try {
       await this.#report();
     } catch (error) {
-      if (!this.#stopped.signal.aborted) this.#note(messageOf(error));
+      const problem = messageOf(error);
+      if (problem !== this.#problem && !this.#stopped.signal.aborted) this.#parts.onUndelivered(problem);
+      this.#problem = problem;
     } finally {
       this.#isBeating = false;
     }
@@ -78,14 +80,6 @@ export class Heartbeat {
     const isDue = critical.some(({ kind, minutes }) => (ages.get(kind) ?? 0) >= minutes);
     if (critical.length > 0 && !isDue) return;
     await sendHeartbeat(await readHeartbeatUrl(file), [...ages.keys()], proxies, this.#stopped.signal);
-    this.#note(undefined);
-  }
-
-  /** Records the outcome of a call, and logs it if it differs from the one before. */
-  #note(problem: string | undefined): void {
-    if (problem === this.#problem) return;
-    this.#problem = problem;
-    if (problem === undefined) this.#parts.log.info('the heartbeat is delivered again');
-    else this.#parts.log.warn('the heartbeat was not delivered', { problem });
+    this.#problem = undefined;
   }
 }

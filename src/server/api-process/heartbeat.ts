@@ -17,7 +17,7 @@ export function createHeartbeat(
     file,
     everyMinutes: 1,
     proxies: proxiesIn(settings),
-    log,
+    onUndelivered: (problem) => log.warn('the heartbeat was not delivered', { problem }),
     inspect: async () => (mayBeCopy() ? undefined : monitor.inspect()),
   });
 }

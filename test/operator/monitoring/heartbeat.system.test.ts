@@ -1,5 +1,7 @@
 /** The heartbeats of a sandboxed server, of its weekly check and of a tenant's HSM host. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { globSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -10,15 +12,18 @@ import { filesBeside } from '../../../src/cli/installation/layout.ts';
 import { checkUnitText } from '../../../src/cli/setup/routine-checks.ts';
 import { loadSettings } from '../../../src/settings/settings.ts';
 import { lockholm } from '../../support/command-line.ts';
+import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { startHeartbeatReceiver } from '../../support/heartbeat-receiver.ts';
 import { spawnHsmMachine } from '../../support/hsm-machine.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { waitFor } from '../../support/polling.ts';
 import { runPrinted } from '../../support/printed-commands.ts';
+import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+await requirePrograms('script');
 await fileNeedsOneServer('gives its server one heartbeat URL');
 
 const folder = await temporaryFolder();
@@ -163,16 +168,24 @@ test('the URL is in no log, audit event, database or backup', () => {
   for (const path of files) assert.ok(!readFileSync(path).includes(receiver.token), path);
 });
 
-test('a drill and an unpromoted copy never call a URL, and a promotion starts the heartbeat', async () => {
+test('a drill and an unpromoted copy never call a URL', async () => {
   const calls = receiver.beats.length;
   await run(['backup', 'drill', ...settings], receiver.env);
   await run(['backup', 'restore', at('disk/backup'), '--data', at('copy'), '--seal', at('seal/seal')]);
   configure('copy');
   server = await startServer({ data: at('copy'), args: settings, env: receiver.env });
-  assert.equal((await finishJob(checkUnit(), receiver.url, 'success')).code, 0);
   // Longer than the five shortened minutes after which the suspended accounts would be reported.
   await delay(1_500);
   assert.equal(receiver.beats.length, calls);
+});
+
+test('the weekly check of an unpromoted copy calls no URL', async () => {
+  await using own = await startHeartbeatReceiver();
+  assert.equal((await finishJob(checkUnit(), own.url, 'success')).code, 0);
+  assert.deepEqual(own.beats, []);
+});
+
+test('a promotion starts the heartbeat', async () => {
   await run(['backup', 'promote', '--up-to-date', ...settings]);
   await receiver.next();
   await server.stop();
@@ -186,4 +199,29 @@ test('doctor mentions a server without a heartbeat until its metrics are scraped
   assert.deepEqual(await checkMonitoring(), [{ Check: 'monitoring', Level: 'ok' }]);
   await runPrinted(finding?.Command?.replace('FILE', receiver.file) ?? '', { cwd: folder.path });
   assert.equal(loadSettings({ flags: { config }, env: {}, cwd: '/' }).heartbeatUrlFile, receiver.file);
+});
+
+test('init takes the URL at its prompt, and keeps it off the screen and out of the recovery folder', async () => {
+  await using own = await startHeartbeatReceiver();
+  const places = `--folder new --public-url https://${await freeAddress()} --admin-listen 127.0.0.1:0`;
+  const command = `${process.execPath} ${lockholmMain} init ${places} --jurisdiction DE`;
+  const child = spawn('script', ['--quiet', '--return', '--command', command, '/dev/null'], {
+    cwd: folder.path,
+    env: { ...programEnvironment, HOME: at('home') },
+  });
+  let shown = '';
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    shown += text;
+    if (!shown.endsWith(': ')) return;
+    const prompt = shown.slice(shown.lastIndexOf('\n'));
+    child.stdin.write(`${prompt.includes('heartbeat') ? own.url : prompt.endsWith(']: ') ? '' : 'nobody'}\r`);
+  });
+  assert.deepEqual(await once(child, 'close'), [0, null], shown);
+  assert.ok(!shown.includes(own.token));
+  // The server that init starts for its last steps has read the file from inside its sandbox.
+  assert.notDeepEqual(own.beats, []);
+  const withUrl = globSync(at('new/**')).filter(
+    (path) => statSync(path).isFile() && readFileSync(path).includes(own.token),
+  );
+  assert.deepEqual(withUrl, [at('new/heartbeat-url')]);
 });

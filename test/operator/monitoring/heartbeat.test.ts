@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { JsonLog } from '../../../src/base/log.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { findHostProblems } from '../../../src/cli/enrollment/host-heartbeat.ts';
 import { Heartbeat, type HeartbeatParts } from '../../../src/operator/monitoring/heartbeat.ts';
@@ -29,7 +28,7 @@ function heartbeatFor({ file }: HeartbeatReceiver, changes: Partial<HeartbeatPar
     file,
     everyMinutes: 1,
     proxies: NO_PROXIES,
-    log: new JsonLog('debug', (line) => state.logged.push(line)),
+    onUndelivered: (reason) => state.logged.push(reason),
     inspect: async () => state.problems,
     ...changes,
   });
