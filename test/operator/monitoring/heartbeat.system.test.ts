@@ -204,10 +204,13 @@ test('doctor mentions a server without a heartbeat until its metrics are scraped
 test('init takes the URL at its prompt, and keeps it off the screen and out of the recovery folder', async () => {
   await using own = await startHeartbeatReceiver();
   const places = `--folder new --public-url https://${await freeAddress()} --admin-listen 127.0.0.1:0`;
-  const command = `${process.execPath} ${lockholmMain} init ${places} --jurisdiction DE`;
+  const disks = ['new-backup', 'new-safe'].map(at);
+  for (const disk of disks) mkdirSync(disk);
+  const program = `${process.execPath} --import ${new URL('../../support/separate-disks.ts', import.meta.url)} ${lockholmMain}`;
+  const command = `${program} init ${places} --backup ${disks[0]}/lockholm --recovery-folder ${disks[1]}/lockholm --jurisdiction DE`;
   const child = spawn('script', ['--quiet', '--return', '--command', command, '/dev/null'], {
     cwd: folder.path,
-    env: { ...programEnvironment, HOME: at('home') },
+    env: { ...programEnvironment, HOME: at('home'), TEST_DISKS: disks.join(':') },
   });
   let shown = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -220,7 +223,7 @@ test('init takes the URL at its prompt, and keeps it off the screen and out of t
   assert.ok(!shown.includes(own.token));
   // The server that init starts for its last steps has read the file from inside its sandbox.
   assert.notDeepEqual(own.beats, []);
-  const withUrl = globSync(at('new/**')).filter(
+  const withUrl = globSync(at('new*/**')).filter(
     (path) => statSync(path).isFile() && readFileSync(path).includes(own.token),
   );
   assert.deepEqual(withUrl, [at('new/heartbeat-url')]);
