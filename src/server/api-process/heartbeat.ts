@@ -3,10 +3,15 @@ import { Heartbeat } from '@lockholm/operator/monitoring/heartbeat';
 import type { Monitor } from '@lockholm/operator/monitoring/monitor';
 import type { ServingApiProcess } from './stages.ts';
 
+interface HeartbeatSource extends Pick<ServingApiProcess, 'settings' | 'log'> {
+  readonly suspension: Pick<ServingApiProcess['suspension'], 'serverAllows'>;
+  readonly freshRows: Pick<ServingApiProcess['freshRows'], 'mode'>;
+}
+
 /** Returns this node's heartbeat, which is not started yet, or undefined if the node has no URL. */
 export function createHeartbeat(
-  { settings, log, suspension, freshRows }: ServingApiProcess,
-  monitor: Monitor,
+  { settings, log, suspension, freshRows }: HeartbeatSource,
+  monitor: Pick<Monitor, 'inspect'>,
 ): Heartbeat | undefined {
   const { heartbeatUrlFile: file } = settings;
   if (file === null) return undefined;

@@ -174,8 +174,9 @@ test('a drill and an unpromoted copy never call a URL', async () => {
   await run(['backup', 'restore', at('disk/backup'), '--data', at('copy'), '--seal', at('seal/seal')]);
   configure('copy');
   server = await startServer({ data: at('copy'), args: settings, env: receiver.env });
-  // Longer than the five shortened minutes after which the suspended accounts would be reported.
-  await delay(1_500);
+  // Without its critical problem, the copy would report a success at its next beat.
+  await run(['account', 'resume', '000000000000', '--yes', ...settings]);
+  await delay(1_000);
   assert.equal(receiver.beats.length, calls);
 });
 

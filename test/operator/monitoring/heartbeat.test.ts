@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { JsonLog } from '../../../src/base/log.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { findHostProblems } from '../../../src/cli/enrollment/host-heartbeat.ts';
 import { Heartbeat, type HeartbeatParts } from '../../../src/operator/monitoring/heartbeat.ts';
 import type { Problem } from '../../../src/operator/monitoring/monitor.ts';
+import { createHeartbeat } from '../../../src/server/api-process/heartbeat.ts';
 import { placeNodes } from '../../../src/server/supervisor/local-nodes.ts';
 import { loadSettings, SettingsError } from '../../../src/settings/settings.ts';
 import { type HeartbeatReceiver, startHeartbeatReceiver } from '../../support/heartbeat-receiver.ts';
@@ -119,6 +121,20 @@ test('the call goes through the configured proxy', async () => {
   const proxies = { ...NO_PROXIES, httpProxy: new URL(proxy.url).origin };
   await heartbeatFor(proxy, { proxies }).heartbeat.beat();
   assert.match(proxy.beats[0]?.raw ?? '', /^POST http:\/\/receiver\.invalid\/check\n/);
+});
+
+test('a server that is not promoted, or is in recovery mode, calls no URL', async () => {
+  await using receiver = await startHeartbeatReceiver();
+  const settings = loadSettings({ flags: { heartbeatUrlFile: receiver.file }, env: {}, cwd: '/' });
+  async function countCalls(isPromoted: boolean, mode: 'recovery' | 'serving'): Promise<number> {
+    const log = new JsonLog('warn', assert.fail);
+    const source = { settings, log, suspension: { serverAllows: () => isPromoted }, freshRows: { mode } };
+    await createHeartbeat(source, { inspect: async () => [] })?.beat();
+    return receiver.beats.length;
+  }
+  assert.equal(await countCalls(false, 'serving'), 0);
+  assert.equal(await countCalls(true, 'recovery'), 0);
+  assert.equal(await countCalls(true, 'serving'), 1);
 });
 
 test('the setting refuses a URL without repeating it, and hosts that have no heartbeat', () => {
