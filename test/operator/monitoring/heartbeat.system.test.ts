@@ -174,9 +174,8 @@ test('a drill and an unpromoted copy never call a URL', async () => {
   await run(['backup', 'restore', at('disk/backup'), '--data', at('copy'), '--seal', at('seal/seal')]);
   configure('copy');
   server = await startServer({ data: at('copy'), args: settings, env: receiver.env });
-  // Without its critical problem, the copy would report a success at its next beat.
-  await run(['account', 'resume', '000000000000', '--yes', ...settings]);
-  await delay(1_000);
+  // A copy that beats would report its suspended accounts after five shortened minutes.
+  await delay(3_000);
   assert.equal(receiver.beats.length, calls);
 });
 
