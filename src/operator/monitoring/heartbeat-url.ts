@@ -61,12 +61,12 @@ export async function sendHeartbeat(
   proxies: Proxies,
   signal?: AbortSignal,
 ): Promise<void> {
-  const fetch = createFetch(
+  const call = createFetch(
     { hosts: 'configured', proxies, trust: 'system' },
     { timeoutMs: TIMEOUT_MS, maxBytes: MAX_REPLY_BYTES },
   );
   const { target, init } = buildRequest(url, kinds);
-  const { ok, status } = await fetch(target.href, { ...init, signal: signal ?? null }).catch(
+  const { ok, status } = await call(target.href, { ...init, signal: signal ?? null }).catch(
     (error: unknown) => {
       throw new HeartbeatError('unreachable', CONNECTION_PROBLEMS[asConnectionError(error).code]);
     },
