@@ -15,6 +15,7 @@ import type { BackupParts } from './status.ts';
 import { describeLosses } from './volume-advice.ts';
 import type { CapturedDisk, Captures } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
+import { describeFailure } from './write/backup.ts';
 
 export type WatchedBackup = BackupParts &
   Pick<StartContext, 'settings' | 'live' | 'clock'> & {
@@ -66,6 +67,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
   kinds: {
     HandedOver: {
       level: 'unready',
+      canWait: true,
       minutes: 30,
       summary: 'The server has been handed over to a successor, and refuses all calls.',
       advice:
@@ -131,10 +133,10 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows the reason. ' +
         'The server then catches up. ' +
         'While the repository cannot be written, new key material is refused and changes are not backed up.',
-      detect: ({ continuous }) => continuous?.state.problem,
+      detect: ({ continuous, clock }) => continuous && describeFailure(continuous.state, clock.now()),
     },
     BackupSlow: {
-      level: 'critical',
+      level: 'warning',
       minutes: 0,
       summary:
         'The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up yet.',

@@ -2,6 +2,7 @@
 
 import type { ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { count, flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import type { Clock } from '@lockholm/base/clock';
 import type { Suspension } from '@lockholm/platform/auth/suspension';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { LiveSettings } from '@lockholm/settings/live';
@@ -11,7 +12,7 @@ import { skippedContentText, staleClusterText } from './repository/recovery-poin
 import type { Succession } from './restore/succession.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
-import type { Backup } from './write/backup.ts';
+import { type Backup, describeFailure } from './write/backup.ts';
 import type { OnDemandBackups } from './write/on-demand-backups.ts';
 import type { TargetBounds } from './write/on-demand-target.ts';
 
@@ -19,6 +20,7 @@ import type { TargetBounds } from './write/on-demand-target.ts';
 export interface BackupParts {
   readonly rows: Rows;
   readonly live: LiveSettings;
+  readonly clock: Clock;
   /** The path of the repository in the settings. */
   readonly path: string | null;
   /** The writer of the repository. */
@@ -73,20 +75,14 @@ export async function backupStatus({
   continuous,
   suspension,
   lastCopies,
+  clock,
 }: BackupParts): Promise<BackupStatus> {
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
   const left = (await lastCopies.listLeftBehind().catch(() => [])).filter(isAtRisk);
   const records = await listBackups(rows).catch(() => []);
-  const {
-    newest: point,
-    problem,
-    incomplete = 0,
-    shortfall,
-    lacking,
-    volumes,
-    space,
-  } = continuous?.state ?? {};
+  const { newest: point, incomplete = 0, shortfall, lacking, volumes, space } = continuous?.state ?? {};
+  const problem = continuous && describeFailure(continuous.state, clock.now());
   const ids = new Set(disks.map(({ id }) => id));
   // Prefer the writer's times. The database rows cannot show that a volume is unchanged since it was last
   // backed up.

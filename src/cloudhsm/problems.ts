@@ -5,7 +5,7 @@
 
 import { DAY_MS } from '@lockholm/base/clock';
 import type { Problems } from '@lockholm/platform/service/problems';
-import { idsWhere, listed } from '@lockholm/platform/service/problems';
+import { findingAbout, listed } from '@lockholm/platform/service/problems';
 import { clusterRowId } from './model/cluster.ts';
 import type { HsmInventory } from './operator/hsm-inventory.ts';
 import { hsmInventory } from './operator/hsm-inventory.ts';
@@ -19,6 +19,8 @@ type StartedCloudHsm = Awaited<ReturnType<typeof startCloudHsm>>;
 interface CloudHsmState extends HsmInventory {
   readonly outages: readonly Outage[];
 }
+
+const about = (clusters: HsmInventory['reverted'] = []) => clusters.map((cluster) => findingAbout(cluster));
 
 export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
   read: async (started) => ({
@@ -44,7 +46,11 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         'If the server has just started, check again in a few seconds. ' +
         'Otherwise `lockholm status` shows the state of each HSM and the command that fixes it. ' +
         '`HsmsLocked` covers clusters that wait for their unlock code, and `KeyStoreUnavailable` those on a tenant’s machines.',
-      detect: ({ reconciler }) => listed(reconciler.degraded),
+      detect: ({ reconciler }) =>
+        reconciler.degraded.map((rowId) => {
+          const [account = '', region = '', id = ''] = rowId.split('/');
+          return findingAbout({ account, region, id }, rowId);
+        }),
     },
     HsmsLocked: {
       // Health checks must not show it: a restart or a failover would only lock more HSMs.
@@ -54,7 +60,8 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         'HSMs with manual unlock are locked after each restart. Their owner unlocks them with the command that `lockholm status` shows. ' +
         'The locked HSMs of other tenants are listed there too, but raise no alert.',
-      detect: (_, state) => state?.outages.filter(({ isLocked }) => isLocked),
+      detect: (_, state) =>
+        state?.outages.flatMap((outage) => (outage.isLocked ? { ...outage, needsOwner: true } : [])),
     },
     KeyStoreUnavailable: {
       level: 'critical',
@@ -64,11 +71,11 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
         'If the keys are not needed for now, their owner disconnects the key store.',
       detect: ({ reconciler, host }, state) =>
-        state?.outages.flatMap(({ cluster, isLocked, account, detail }) => {
+        state?.outages.flatMap(({ cluster, isLocked, ...finding }) => {
           if (isLocked || (cluster && reconciler.degraded.includes(clusterRowId(cluster, cluster.id))))
             return [];
           // Another tenant's machine must not page the operator, and `HsmUnavailable` warns of its HSMs.
-          return cluster && expectsHsms(cluster, host) ? { account, detail } : { detail };
+          return { ...finding, needsOwner: cluster !== undefined && expectsHsms(cluster, host) };
         }),
     },
     HsmKeysMissing: {
@@ -79,7 +86,7 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         'Inform the tenant, who restores the keys with the command that `lockholm status` shows, or schedules their deletion. ' +
         'Until then, the cluster’s backups are kept, and the store takes no new keys.',
-      detect: (_, inventory) => listed(inventory?.lackingKeys),
+      detect: (_, inventory) => about(inventory?.lackingKeys),
     },
     HsmKeysLost: {
       level: 'critical',
@@ -89,7 +96,7 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         '`lockholm status` names the keys. Inform the tenant, who may have a copy of a backup for `lockholm key-store restore`. ' +
         'Otherwise the tenant gives the keys up, by scheduling their deletion.',
-      detect: (_, inventory) => listed(inventory?.lostKeys),
+      detect: (_, inventory) => about(inventory?.lostKeys),
     },
     HsmSecretsNotCopied: {
       level: 'critical',
@@ -108,7 +115,7 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         'Find out who reverted their machine. Inform the tenant, who restores the HSMs or accepts their state with the command that `lockholm status` shows. ' +
         'Until then, the cluster’s backups are kept, and its key store takes no new keys.',
-      detect: (_, inventory) => listed(inventory?.reverted),
+      detect: (_, inventory) => about(inventory?.reverted),
     },
     DeviceUnusable: {
       level: 'critical',
@@ -118,7 +125,10 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         '`lockholm status` shows the cause, and `lockholm hsm device check` tests the hardware HSM. Calls resume automatically ' +
         'once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`.',
-      detect: (_, inventory) => idsWhere(inventory?.devices, ({ state }) => state === 'unusable'),
+      detect: (_, inventory) =>
+        inventory?.devices.flatMap(({ id, state, cluster }) =>
+          state === 'unusable' ? findingAbout(cluster, id) : [],
+        ),
     },
     HsmUnavailable: {
       level: 'warning',
@@ -126,7 +136,8 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       summary: 'An HSM is halted, erased, unreachable, out of disk space or cannot use its hardware HSM.',
       advice:
         'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
-      detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
+      detect: (_, inventory) =>
+        inventory?.hsms.flatMap(({ id, isFaulty, cluster }) => (isFaulty ? findingAbout(cluster, id) : [])),
     },
     ClusterNotBackedUp: {
       alert: 'ClusterNotBackedUp',
@@ -136,7 +147,7 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         'The keys of an HSM cluster on another machine are not being backed up, so they would be lost with that machine.',
       advice:
         '`lockholm status` shows the cause, and what the owner of that machine must do. If the owner is a tenant, inform the tenant.',
-      detect: (_, inventory) => listed(inventory?.notBackedUp),
+      detect: (_, inventory) => about(inventory?.notBackedUp),
     },
     ClusterCertificateExpired: {
       level: 'critical',
@@ -145,7 +156,8 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
       advice:
         'No key is lost. Check the clock, then inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
         'You cannot do that for them. Key stores resume automatically.',
-      detect: ({ clock }, inventory) => idsWhere(inventory?.clusters, ({ expires }) => expires < clock.now()),
+      detect: ({ clock }, inventory) =>
+        about(inventory?.clusters.filter(({ expires }) => expires < clock.now())),
     },
     ClusterCertificateExpiring: {
       level: 'warning',
@@ -155,9 +167,10 @@ export const cloudHsmProblems: Problems<StartedCloudHsm, CloudHsmState> = {
         'Inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
         'After that date, clients and key stores refuse the cluster until it is renewed.',
       detect: ({ clock }, inventory) =>
-        idsWhere(
-          inventory?.clusters,
-          ({ expires }) => expires >= clock.now() && expires - clock.now() < CERTIFICATE_NOTICE_MS,
+        about(
+          inventory?.clusters.filter(
+            ({ expires }) => expires >= clock.now() && expires - clock.now() < CERTIFICATE_NOTICE_MS,
+          ),
         ),
     },
   },

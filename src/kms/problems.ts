@@ -1,12 +1,14 @@
 /** Declares the alerts for custom key stores, and the conditions that raise them. */
 
 import type { Problems } from '@lockholm/platform/service/problems';
-import { idsWhere, listed } from '@lockholm/platform/service/problems';
+import { findingAbout } from '@lockholm/platform/service/problems';
 import type { AnyKeyStore } from './model/cloudhsm-key-store.ts';
 import type { startKms } from './start.ts';
 
 type StartedKms = Awaited<ReturnType<typeof startKms>>;
 type KeyStoreStates = readonly {
+  readonly account: string;
+  readonly region: string;
   readonly id: string;
   readonly state: string;
   readonly error: string | undefined;
@@ -14,7 +16,13 @@ type KeyStoreStates = readonly {
   readonly unlistedHost?: string | undefined;
 }[];
 
-const stateOf = ({ id, state, error }: AnyKeyStore) => ({ id, state, error });
+const stateOf = ({ account, region, id, state, error }: AnyKeyStore) => ({
+  account,
+  region,
+  id,
+  state,
+  error,
+});
 
 export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
   read: async ({ keyStores, proxies }) => [
@@ -34,7 +42,9 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
         'See docs/reference/hsm.md for the error codes.',
       // A store without an active HSM connects automatically once it has one, and CloudHSM reports the cause.
       detect: (_, stores) =>
-        idsWhere(stores, ({ state, error }) => state === 'FAILED' && error !== 'INSUFFICIENT_CLOUDHSM_HSMS'),
+        stores
+          ?.filter(({ state, error }) => state === 'FAILED' && error !== 'INSUFFICIENT_CLOUDHSM_HSMS')
+          .map((store) => findingAbout(store)),
     },
     ExternalKeyStoreBlocked: {
       level: 'critical',
@@ -45,11 +55,9 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
         'If you trust the host, add the line that `lockholm doctor` shows to the list, and run `lockholm admin reload`. ' +
         'Otherwise have the tenant disconnect the key store.',
       detect: (_, stores) =>
-        listed(
-          stores?.flatMap(({ id, state, unlistedHost }) =>
-            state === 'CONNECTED' && unlistedHost ? `${id} at ${unlistedHost}` : [],
-          ),
-        ),
+        stores
+          ?.filter(({ state, unlistedHost }) => state === 'CONNECTED' && unlistedHost)
+          .map((store) => findingAbout(store, `${store.id} at ${store.unlistedHost}`)),
     },
     ExternalKeyStoreFailing: {
       level: 'warning',
@@ -60,10 +68,11 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       advice:
         'The server log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
       detect: ({ proxies }, stores) =>
-        idsWhere(
-          stores,
-          ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.recentFailure(id) !== undefined,
-        ),
+        stores
+          ?.filter(
+            ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.recentFailure(id) !== undefined,
+          )
+          .map((store) => findingAbout(store)),
     },
   },
 };

@@ -45,6 +45,7 @@ import {
   listKeysAtRisk,
 } from './keys/operations.ts';
 import { pacedCheck } from './keys/paced-check.ts';
+import { listProblems, PacedMonitor } from './list-problems.ts';
 import { adoptCiphertext } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
 import { operation, type Parts } from './operation.ts';
@@ -142,6 +143,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     tree,
     hasRefusedRows,
     questions: new Questions(),
+    monitor: new PacedMonitor(),
     engine,
     clock,
     guard,
@@ -178,6 +180,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     countObjectsByKey,
     listKeysAtRisk,
     acknowledgeKeyLoss,
+    listProblems,
     getCustodianRules,
     listOperatorActions,
     listOrders,
@@ -237,6 +240,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     CountObjectsByKey: 'metadata',
     ListKeysAtRisk: 'metadata',
     AcknowledgeKeyLoss: 'none',
+    ListProblems: 'metadata',
+    // It describes the server and not the account, so auditors do not get it.
+    ListServerProblems: 'none',
     GetCustodianRules: 'metadata',
     ListOperatorActions: 'metadata',
     ListOrders: 'metadata',
@@ -303,7 +309,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
       'CountObjectsByKey',
       'ListKeysAtRisk',
       'AcknowledgeKeyLoss',
-      'DescribeKeyBackup',
+      'ListProblems',
     ],
     ...['ListPeople', 'RemovePerson'],
     ...['GetAccountJurisdiction', 'PutAccountJurisdiction', 'GetAccountUsage'],

@@ -12,6 +12,7 @@ import type { ConsoleSessions } from '@lockholm/platform/auth/console-sessions';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { Platform } from '@lockholm/platform/service/platform';
 import type { KeyWarnings, RiskParts } from './keys/at-risk.ts';
+import type { PacedMonitor } from './list-problems.ts';
 import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts, RiskParts {
@@ -26,6 +27,7 @@ export interface Parts extends MachineParts, RiskParts {
   readonly guard: Platform['guard'];
   /** The queue of tenants' custody queries. */
   readonly questions: Questions;
+  readonly monitor: PacedMonitor;
   /** The queue of tenants' calls that read many keys. */
   readonly keyScans: FairQueue;
   /** Returns recent warnings about the keys at risk of all accounts, for the operator. */

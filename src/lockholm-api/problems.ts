@@ -4,7 +4,7 @@ import type { Problems } from '@lockholm/platform/service/problems';
 import type { KeyWarnings } from './keys/at-risk.ts';
 import type { Parts } from './operation.ts';
 
-export const lockholmProblems: Problems<Parts, KeyWarnings | 'unfinished'> = {
+export const lockholmProblems = {
   read: ({ allKeyWarnings }) => allKeyWarnings(),
   kinds: {
     KeyAtRisk: {
@@ -16,7 +16,7 @@ export const lockholmProblems: Problems<Parts, KeyWarnings | 'unfinished'> = {
       advice:
         'Tell the administrators of the key’s account. `lockholm key list --at-risk` shows them the command that cancels the loss. ' +
         'If the loss is intended, they run `lockholm key acknowledge`. See docs/kms/customer-managed-keys.md#respond-to-a-key-at-risk.',
-      detect: (_, found) => (found === 'unfinished' ? undefined : found?.warnings.join('; ') || undefined),
+      detect: (_, found) => (found === 'unfinished' ? undefined : found?.warnings),
     },
     KeyCheckUnfinished: {
       level: 'warning',
@@ -28,4 +28,4 @@ export const lockholmProblems: Problems<Parts, KeyWarnings | 'unfinished'> = {
       detect: (_, found) => (found === 'unfinished' ? 'there is no recent result' : undefined),
     },
   },
-};
+} satisfies Problems<Parts, KeyWarnings | 'unfinished'>;

@@ -18,10 +18,10 @@ import type { Tables } from '@lockholm/platform/database/table';
 import type { ClockGuard } from '@lockholm/platform/jobs/clock-guard';
 import type { Election } from '@lockholm/platform/jobs/election';
 import type { JobRunner } from '@lockholm/platform/jobs/job-runner';
+import type { Problem } from '@lockholm/platform/service/problems';
 import type { Settings } from '@lockholm/settings/settings';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
-import type { Problem } from './monitoring/monitor.ts';
 import type { SandboxStatus } from './sandbox.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 

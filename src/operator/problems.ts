@@ -112,6 +112,7 @@ export const serverProblems = {
     },
     ClockOffset: {
       level: 'unready',
+      canWait: true,
       minutes: 1,
       summary:
         'The clock of this node differs from that of the database, so it refuses calls and cannot become the leader.',
@@ -159,6 +160,7 @@ export const serverProblems = {
     },
     EngineStalled: {
       level: 'unready',
+      canWait: true,
       // Each answer ends the problem, so repeated stalls would never last for a minute.
       minutes: 0,
       summary:
@@ -204,7 +206,7 @@ export const serverProblems = {
       },
     },
     NoLeader: {
-      level: 'critical',
+      level: 'warning',
       minutes: 1,
       summary:
         'No node is known to be the leader, so rotations, deletions and other background work may have stopped.',

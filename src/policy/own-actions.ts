@@ -23,10 +23,11 @@ export const AUDIT_POLICY_NAME = 'LockholmAuditAccess';
 type ActionClass = 'administrative' | 'ordinary';
 
 /**
- * The name of an action of the `lockholm` service: one for each operation, and two more that calls to KMS and
- * S3 can need.
+ * The name of an action of the `lockholm` service: one for each operation, two that calls to KMS and S3 can
+ * need, and one that extends ListProblems.
  */
-export type LockholmActionName = keyof typeof lockholm.operations | 'ChooseKeyId' | 'StateObjectDate';
+export type LockholmActionName =
+  keyof typeof lockholm.operations | 'ChooseKeyId' | 'StateObjectDate' | 'ListServerProblems';
 export type LockholmAction = `lockholm:${LockholmActionName}`;
 
 const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
@@ -46,6 +47,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   // Migration. A write decides what an old ciphertext, key id or object version refers to.
   AdoptCiphertext: 'administrative',
   ChooseKeyId: 'administrative',
+  ListServerProblems: 'administrative',
   StateObjectDate: 'administrative',
   ListCopyMarks: 'ordinary',
 
@@ -73,6 +75,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   DescribeKeyUsability: 'ordinary',
   ListKeyInventory: 'ordinary',
   ListKeysAtRisk: 'ordinary',
+  ListProblems: 'ordinary',
 
   // The custody report.
   PutAccountJurisdiction: 'administrative',

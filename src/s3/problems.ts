@@ -11,7 +11,7 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
   kinds: {
     UploadsRefused: {
       alert: 'DiskAtReserve',
-      level: 'critical',
+      level: 'warning',
       minutes: 1,
       summary: 'The disk has no space left for S3 uploads.',
       advice:

@@ -42,7 +42,7 @@ export const sealProblems = {
       detect: (_, state) => state?.FileProblem,
     },
     SealSlotFailing: {
-      level: 'critical',
+      level: 'warning',
       // The slots (the ways to unseal) are tested hourly, so the alert needs two failures in a row.
       minutes: 65,
       summary:

@@ -59,17 +59,60 @@ const causes: readonly (ProblemText & { readonly kind: string; readonly expr: st
   })),
 ];
 
+/** While one of these lasts, the server as a whole cannot work. The first that applies is the cause. */
+const OUTAGES = [
+  'Sealed',
+  'DiskFull',
+  'DatabaseUnavailable',
+  'KeyHostUnavailable',
+  'AuditLogUnwritable',
+  'EngineUnavailable',
+];
+
+/**
+ * For a critical alert, the problems that would explain it. It does not fire while one of those lasts, so that
+ * one cause pages once. A problem of one tenant's resource explains nothing, because it could hide another's.
+ */
+const explainedBy: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries(OUTAGES.map((kind, i) => [kind, OUTAGES.slice(0, i)])),
+  Starting: OUTAGES,
+  ServerErrors: [...OUTAGES, 'DatabaseCorrupt', 'ObjectBucketFailing', 'VolumesFailing'],
+  StateUnreadable: [...OUTAGES, 'DatabaseCorrupt', 'RowsRefused'],
+  CheckpointFailing: [...OUTAGES, 'StartedOnRefusedRows'],
+  RowsRefused: ['StartedOnRefusedRows'],
+  DataDamaged: ['DatabaseCorrupt'],
+  ClusterUnavailable: OUTAGES,
+  KeyStoreUnavailable: OUTAGES,
+  VolumesFailing: ['DiskFull'],
+  VolumeNotServed: [...OUTAGES, 'VolumesFailing'],
+  BackupFailing: OUTAGES,
+  BackupContentBehind: ['BackupFailing'],
+  BackupLacksContent: ['BackupFailing', 'ObjectBucketFailing', 'VolumesFailing', 'VolumeDataLost'],
+  VolumeBackupStale: [...OUTAGES, 'BackupFailing', 'BackupContentBehind', 'VolumesFailing', 'VolumeDataLost'],
+};
+
+function unlessExplained(kind: string, expr: string): string {
+  const others = explainedBy[kind] ?? [];
+  const unknown = others.find((other) => !causes.some((each) => each.kind === other));
+  if (unknown !== undefined) throw new Error(`there is no problem ${unknown}`);
+  if (others.length === 0) return expr;
+  return `${expr} unless on (job, instance) lockholm_problem{kind=~"${others.join('|')}"} == 1`;
+}
+
 /** Each cause of an alert is a rule of its own, because a rule has only one delay. */
-const rules = causes.map(({ kind, alert, expr, level, minutes, summary, advice }) => ({
+const rules = causes.map(({ kind, alert, expr, level, canWait, minutes, summary, advice }) => ({
   alert: `Lockholm${alert ?? kind}`,
-  expr,
+  expr: unlessExplained(kind, expr),
   for: `${minutes}m`,
-  labels: { severity: level === 'warning' ? 'warning' : 'critical', ...(alert && { cause: kind }) },
+  labels: {
+    severity: level === 'warning' || canWait ? 'warning' : 'critical',
+    ...(alert && { cause: kind }),
+  },
   annotations: { summary, description: advice },
 }));
 
-const describe = ({ level, minutes, summary, advice }: ProblemText): string =>
-  `${summary} (\`${level}\`${minutes ? `, ${minutes} min` : ''})\n\n${linkPages(advice)}\n`;
+const describe = ({ level, canWait, minutes, summary, advice }: ProblemText): string =>
+  `${summary} (\`${level}\`${canWait ? ', but only a warning' : ''}${minutes ? `, ${minutes} min` : ''})\n\n${linkPages(advice)}\n`;
 
 const sections = [...Map.groupBy(causes, ({ kind, alert }) => alert ?? kind)].map(([name, all]) => {
   const alert = all[0]?.alert;
@@ -141,6 +184,6 @@ mkdirSync(join(root, 'packaging'), { recursive: true });
 for (const [path, text] of Object.entries({
   'packaging/prometheus-alerts.yaml': `# ${NOTE}\n${stringify({ groups: [{ name: 'lockholm', rules }] }, { lineWidth: 120 })}`,
   'packaging/grafana-dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
-  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alert reference\n\nThis page explains how to respond to each Prometheus alert. In parentheses are its [level](../operations/monitoring.md), and the delay before it fires, if any. If an alert has several causes, its label \`cause\` names the one that fired.\n\n${sections.join('\n')}`,
+  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alert reference\n\nThis page explains how to respond to each Prometheus alert. In parentheses are its [level](../operations/monitoring.md), and the delay before it fires, if any. If an alert has several causes, its label \`cause\` names the one that fired. A critical alert does not fire while another one explains it, so that one cause pages once.\n\n${sections.join('\n')}`,
 }))
   writeFileSync(join(root, path), text);

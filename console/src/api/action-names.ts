@@ -279,6 +279,8 @@ export const actionNames: readonly string[] = [
   'lockholm:ListOperatorActions',
   'lockholm:ListOrders',
   'lockholm:ListPeople',
+  'lockholm:ListProblems',
+  'lockholm:ListServerProblems',
   'lockholm:MarkHsmLost',
   'lockholm:MarkHsmMachineLost',
   'lockholm:PreviewRekey',

@@ -1,182 +1,101 @@
-/** The home page's list of problems. It reports that there are none only if every check has succeeded. */
+/** The home page's list of problems, which `lockholm status --profile` prints too. */
 import Alert from '@cloudscape-design/components/alert';
+import Box from '@cloudscape-design/components/box';
+import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
-import { type UseQueryResult, useQueries } from '@tanstack/react-query';
-import type { ReactElement } from 'react';
-import { UNCHECKED_RESOURCES } from '../../../src/base/aws/keys-at-risk.ts';
-import { isDisconnected } from '../../../src/base/aws/usability.ts';
+import { useNavigate } from 'react-router';
 import { counted } from '../../../src/base/text/counted.ts';
-import { type ListKeysAtRiskResponse, lockholm } from '../api/lockholm.ts';
+import { type ListedProblem, type ListProblemsResponse, lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
-import { useRegion } from '../api/session.ts';
-import { LinkButton } from '../components/link.tsx';
+import { switchRegion, useRegion } from '../api/session.ts';
 import { Loading } from '../components/loaded.tsx';
 import { Prose } from '../components/prose.tsx';
-import { useBackends } from '../hsms/queries.ts';
-import { type Backends, clusterProblem, type Problem, storeProblem } from '../usability/problems.ts';
-import { Advice, CheckAgainButton } from '../usability/usability.tsx';
+import { CheckAgainButton } from '../usability/usability.tsx';
 import { RiskAlert } from './risk-alert.tsx';
 
-/** The most keys at risk that are described. */
-const MAX_RISKS = 5;
-
 export function Attention() {
-  const backends = useBackends();
-  const risks = useCall(lockholm, 'ListKeysAtRisk', {});
-  const backups = useBackups(backends);
-  const checks: Readonly<Record<string, readonly UseQueryResult[]>> = {
-    'Key stores': [backends.stores],
-    'HSM clusters': [backends.clusters],
-    'Keys at risk': [risks],
-    Backups: backups.queries,
-  };
-  const failures = Object.entries(checks).flatMap(([name, queries]) => {
-    const error = queries.find((query) => query.error)?.error;
-    return error ? (
-      <li key={name}>
-        <Prose>{`${name}: ${error.message}`}</Prose>
-      </li>
-    ) : (
-      []
-    );
-  });
-  const isLoading = Object.values(checks)
-    .flat()
-    .some(({ isFetching }) => isFetching);
-  const alerts = [
-    ...backendAlerts(backends),
-    ...(risks.data ? riskAlerts(risks.data) : []),
-    ...backups.alerts,
-  ];
+  const { data, error, isFetching } = useCall(lockholm, 'ListProblems', {});
   return (
-    <Container
-      header={
-        <Header
-          description={`Covers the key stores and HSMs in ${useRegion()}, keys at risk in all Regions, and the backup of keys.`}
-          actions={<CheckAgainButton />}
-        >
-          Needs attention
-        </Header>
-      }
-    >
+    <Container header={<Header actions={<CheckAgainButton />}>Needs attention</Header>}>
       <SpaceBetween size="s">
-        {alerts}
-        {failures.length > 0 && (
-          <Alert type="warning" header="Some checks could not be made">
-            <ul>{failures}</ul>
+        {error && (
+          <Alert type="warning" header="The problems could not be listed">
+            <Prose>{error.message}</Prose>
           </Alert>
         )}
-        {isLoading && <Loading />}
-        {!isLoading && alerts.length + failures.length === 0 && (
-          <StatusIndicator type="success">These checks found no problems.</StatusIndicator>
-        )}
+        {data && !error && <Problems listed={data} isCurrent={!isFetching} />}
+        {isFetching && <Loading />}
       </SpaceBetween>
     </Container>
   );
 }
 
-/**
- * Returns an alert for each key store with a problem, and for each such cluster that has no store. As in
- * `lockholm status`, a store that its owner has disconnected has no problem.
- */
-function backendAlerts(backends: Backends): readonly ReactElement[] {
-  const stores = backends.stores.isSuccess ? backends.stores.data : [];
-  const clusters = (backends.clusters.data ?? []).filter(
-    ({ ClusterId, State }) =>
-      State !== 'DELETED' && !stores.some((store) => store.CloudHsmClusterId === ClusterId),
-  );
-  const alertFor = (name: string, path: string, problem: Problem | undefined) =>
-    problem === undefined || problem.kind === 'loading' ? (
-      []
-    ) : (
-      <Alert
-        key={path}
-        type={problem.kind === 'unusable' ? 'error' : 'warning'}
-        header={`${name}. ${problem.title}`}
-        action={
-          <LinkButton to={path} ariaLabel={`Open ${name}`}>
-            Open
-          </LinkButton>
-        }
-      >
-        <Advice {...problem} />
-      </Alert>
-    );
-  return [
-    ...stores
-      .filter((store) => !isDisconnected(store.ConnectionState))
-      .flatMap((store) =>
-        alertFor(
-          `Key store ${store.CustomKeyStoreName}`,
-          `/keys/stores/${store.CustomKeyStoreId}`,
-          storeProblem(store, backends),
+interface ProblemsProps {
+  readonly listed: ListProblemsResponse;
+  readonly isCurrent: boolean;
+}
+
+function Problems({ listed: { Problems: problems, Unchecked, CoversServer }, isCurrent }: ProblemsProps) {
+  return (
+    <SpaceBetween size="s">
+      {isCurrent && problems.every(({ IsNotice }) => IsNotice) && (
+        <StatusIndicator type="success">
+          {CoversServer ? 'The server has no problems.' : 'Your keys and key stores have no problems.'}
+        </StatusIndicator>
+      )}
+      {problems.map((problem) =>
+        problem.Key ? (
+          <RiskAlert key={problem.Key.KeyArn} risk={problem.Key} />
+        ) : (
+          <ProblemAlert key={`${problem.Kind} ${problem.IsNotice} ${problem.Detail}`} problem={problem} />
         ),
-      ),
-    ...clusters.flatMap((cluster) =>
-      alertFor(
-        `Cluster ${cluster.ClusterId}`,
-        `/hsms/${cluster.ClusterId}`,
-        clusterProblem(cluster, backends),
-      ),
-    ),
-  ];
+      )}
+      <Box color="text-body-secondary" fontSize="body-s">
+        <Prose>{`Not checked: ${Unchecked.join(' ')}`}</Prose>
+      </Box>
+    </SpaceBetween>
+  );
 }
 
-function riskAlerts({
-  Keys,
-  Omitted,
-  Unreadable,
-  IsIncomplete,
-}: ListKeysAtRiskResponse): readonly ReactElement[] {
-  const open = Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
-  // Acknowledged losses are listed last. So if the list has one, all omitted losses are acknowledged too.
-  const more = open.slice(MAX_RISKS).length + (open.length === Keys.length ? Omitted : 0);
-  return [
-    ...open.slice(0, MAX_RISKS).map((risk) => <RiskAlert key={risk.KeyArn} risk={risk} />),
-    more > 0 && (
-      <Alert key="more" type="error" header={`${counted(more, 'more key is', 'more keys are')} at risk`}>
-        <Advice advice="To list the keys at risk:" command="lockholm key list --at-risk" />
-      </Alert>
-    ),
-    Unreadable > 0 && (
-      <Alert key="damaged" type="error">
-        {counted(Unreadable, 'damaged key', 'damaged keys')} could not be checked. Tell the server’s operator.
-      </Alert>
-    ),
-    IsIncomplete && (
-      <Alert key="incomplete" type="warning">
-        {UNCHECKED_RESOURCES}
-      </Alert>
-    ),
-  ].filter((alert) => alert !== false);
+function ProblemAlert({ problem }: { readonly problem: ListedProblem }) {
+  const { Kind, Level, Summary, Detail, Advice, Count, IsNotice, Machine, Resource, Region } = problem;
+  const type = Level === 'warning' ? 'warning' : 'error';
+  return (
+    <Alert
+      type={IsNotice ? 'info' : type}
+      header={<Prose>{Summary}</Prose>}
+      action={Resource && Region && <OpenButton id={Resource} region={Region} />}
+    >
+      <SpaceBetween size="xs">
+        <div>
+          <Prose>{`${Kind}: ${Detail ?? `${counted(Count, 'finding', 'findings')}, which may concern other tenants`}`}</Prose>
+        </div>
+        <div>
+          <Prose>
+            {IsNotice
+              ? 'This needs no action from you.'
+              : `${Advice}${Machine === undefined ? '' : ` Act on the machine ${Machine}.`}`}
+          </Prose>
+        </div>
+      </SpaceBetween>
+    </Alert>
+  );
 }
 
-/** Checks the backup of the server's keys, and that of each cluster which has keys. */
-function useBackups({ clusters }: Backends) {
-  const activated = (clusters.data ?? []).filter(({ State }) => State === 'ACTIVE' || State === 'DEGRADED');
-  const ids = [undefined, ...activated.map(({ ClusterId }) => ClusterId)];
-  const queries = useQueries({
-    queries: ids.map((ClusterId) => ({
-      queryKey: [lockholm.name, 'DescribeKeyBackup', { ClusterId }],
-      queryFn: () => lockholm.call('DescribeKeyBackup', { ClusterId }),
-    })),
-  });
-  const ofServer = queries[0]?.data?.Problem;
-  const alerts = ids.flatMap((id, i) => {
-    const { Problem, SecretsProblem } = queries[i]?.data ?? {};
-    // A cluster repeats a problem of the server's own backup.
-    const isRepeated = id !== undefined && Problem === ofServer;
-    const problems = [isRepeated ? undefined : Problem, SecretsProblem].filter((each) => each !== undefined);
-    if (problems.length === 0) return [];
-    const header = `${id === undefined ? 'Your keys' : `The keys of ${id}`} are not safely backed up`;
-    return (
-      <Alert key={header} type="warning" header={header}>
-        <Prose>{problems.join(' ')}</Prose>
-      </Alert>
-    );
-  });
-  return { queries, alerts };
+/** Opens the page of a key store or a cluster, which has the cause of its problem, and the command to fix it. */
+function OpenButton({ id, region }: { readonly id: string; readonly region: string }) {
+  const navigate = useNavigate();
+  const isHere = useRegion() === region;
+  const path = id.startsWith('cluster-') ? `/hsms/${id}` : `/keys/stores/${id}`;
+  return (
+    <Button
+      ariaLabel={`Open ${id}`}
+      onClick={() => (isHere ? void navigate(path) : switchRegion(region, path))}
+    >
+      Open
+    </Button>
+  );
 }

@@ -29,6 +29,8 @@ export interface BackupState {
   readonly problem?: string;
   /** True if `problem` is only that the next recovery point is slow. The repository then works. */
   readonly isWaiting?: boolean;
+  /** When that wait began, in milliseconds since the epoch. */
+  readonly since?: number;
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<RecoveryPoint, 'time' | 'clusters' | 'staleClusters'> & {
@@ -59,6 +61,15 @@ export interface BackupState {
    */
   readonly lastGoodTime?: number;
 }
+
+/** A recovery point can wait this long for HSMs that are starting, as after a promotion. */
+const PATIENCE_MS = 120_000;
+
+/** Returns why the backup is failing, if it is. */
+export const describeFailure = (
+  { problem, isWaiting, since = 0 }: BackupState,
+  now: number,
+): string | undefined => (isWaiting && now - since < PATIENCE_MS ? undefined : problem);
 
 interface DrainResult {
   readonly point: RecoveryPoint;

@@ -101,7 +101,7 @@ export class ContinuousBackup implements Backup {
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the recovery points and their content have caught up. */
-  #failure: { readonly problem: string; readonly isWaiting: boolean } | undefined;
+  #failure: { readonly problem: string; readonly isWaiting: boolean; readonly since: number } | undefined;
   #maintenanceFailure: string | undefined;
   /** Whether no recovery point was written since the last failure. */
   #isDown = false;
@@ -116,7 +116,8 @@ export class ContinuousBackup implements Backup {
 
   get state(): BackupState {
     const { problem } = this;
-    const waiting = this.#failure?.isWaiting && !this.#isStalled && { isWaiting: true };
+    const waiting = this.#failure?.isWaiting &&
+      !this.#isStalled && { isWaiting: true, since: this.#failure.since };
     const trouble = problem !== undefined && { problem, ...waiting };
     return { ...trouble, incomplete: 0, ...this.#session?.describe() };
   }
@@ -480,7 +481,8 @@ export class ContinuousBackup implements Backup {
       // Maintenance may have mistaken the outage for damage. Run it again now, to end that alert.
       if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
     }
-    this.#failure = problem === undefined ? undefined : { problem, isWaiting };
+    const since = this.#failure?.since ?? this.#parts.source.clock.now();
+    this.#failure = problem === undefined ? undefined : { problem, isWaiting, since };
   }
 
   /**

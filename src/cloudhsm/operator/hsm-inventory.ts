@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
-import type { OwnerFinding } from '@lockholm/platform/service/problems';
+import { type FindingOwner, findingAbout, type OwnerFinding } from '@lockholm/platform/service/problems';
 import type { CloudHsm } from '../dependencies.ts';
 import { expiryOfCluster } from '../lifecycle/certificates.ts';
 import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
@@ -14,32 +14,43 @@ import { type ClusterRecord, isReverted, membersOf } from '../model/cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 
+type Cluster = Required<FindingOwner>;
+
 export interface HsmInventory {
   /** `state` is `unknown` while the HSM does not run. */
-  readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
+  readonly hsms: readonly {
+    readonly id: string;
+    readonly state: string;
+    readonly isFaulty: boolean;
+    readonly cluster: Cluster;
+  }[];
   /**
    * One entry for each cluster that keeps its keys in a hardware HSM (a device). `state` is `unknown` while
    * none of the cluster's HSMs is active.
    */
-  readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
+  readonly devices: readonly {
+    readonly id: string;
+    readonly state: (typeof deviceStates)[number];
+    readonly cluster: Cluster;
+  }[];
   /**
    * The active clusters on other machines whose new keys reach no backup, although the server has a backup
    * repository.
    */
-  readonly notBackedUp: readonly string[];
+  readonly notBackedUp: readonly Cluster[];
   /** The clusters whose secrets a restore from the server's backup would lack. */
   readonly uncopiedSecrets: readonly OwnerFinding[];
   /** The clusters whose HSMs lack a KMS key that can be recovered. */
-  readonly lackingKeys: readonly string[];
+  readonly lackingKeys: readonly Cluster[];
   /** The clusters whose HSMs lack KMS keys that no backup and no related cluster has. */
-  readonly lostKeys: readonly string[];
+  readonly lostKeys: readonly Cluster[];
   /** The clusters with an HSM that was reverted to an earlier state. */
-  readonly reverted: readonly string[];
+  readonly reverted: readonly Cluster[];
   /**
    * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
    * epoch.
    */
-  readonly clusters: readonly { readonly id: string; readonly expires: number }[];
+  readonly clusters: readonly (Cluster & { readonly expires: number })[];
 }
 
 /** Whether any of the KMS keys that a cluster's HSMs lack can be recovered. */
@@ -62,20 +73,20 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
     else parts.lackingKeys.set(cluster.id, lack);
   });
   await Promise.race([Promise.all(compared), delay(COMPARISON_MS, undefined, { ref: false })]);
-  const having = (wanted: Lack) =>
-    [...parts.lackingKeys].flatMap(([id, lack]) => (lack === wanted ? id : []));
+  const having = (wanted: Lack) => all.filter(({ id }) => parts.lackingKeys.get(id) === wanted);
   const families = Map.groupBy(all, ({ family }) => family);
   return {
     uncopiedSecrets: (images.repository === undefined ? [] : all).flatMap((cluster) => {
       const detail = describeUncopiedSecrets(cluster, families.get(cluster.family) ?? []);
-      return detail === undefined ? [] : { account: cluster.account, detail };
+      return detail === undefined ? [] : { ...findingAbout(cluster, detail), needsOwner: true };
     }),
     lackingKeys: having('recoverable'),
     lostKeys: having('lost'),
-    reverted: all.filter(isReverted).map(({ id }) => id),
+    reverted: all.filter(isReverted),
     hsms: all.flatMap((cluster) =>
       membersOf(cluster).map((hsm) => ({
         id: hsm.id,
+        cluster,
         state: host.state(hsm.id) ?? 'unknown',
         isFaulty:
           hsm.state === 'ACTIVE' &&
@@ -86,16 +97,19 @@ export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory>
     ),
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
-      .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
+      .map((cluster) => ({
+        id: `${cluster.device} of ${cluster.id}`,
+        state: deviceState(cluster, host),
+        cluster,
+      })),
     notBackedUp: all
       .filter(({ state, elsewhere, device }) => state === 'ACTIVE' && elsewhere && !device)
       // Include clusters that have only lost HSMs, because their keys still need to be restored.
       .filter(({ hsms, lost = [] }) => hsms.length + lost.length > 0)
-      .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
-      .map(({ id }) => id),
+      .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined),
     clusters: all
       .filter(({ state }) => state === 'ACTIVE')
-      .map((cluster) => ({ id: cluster.id, expires: expiryOfCluster(cluster) })),
+      .map((cluster) => ({ ...cluster, expires: expiryOfCluster(cluster) })),
   };
 }
 

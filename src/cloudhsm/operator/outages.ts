@@ -5,19 +5,18 @@
 
 import { clusterFault, type Fault, isDisconnected, noClusterFault } from '@lockholm/base/aws/usability';
 import type { KeyStoreRecord } from '@lockholm/kms';
+import { findingAbout, type OwnerFinding } from '@lockholm/platform/service/problems';
 import type { CloudHsm } from '../dependencies.ts';
 import { awaitsUnlockCode, describeCluster } from '../lifecycle/describe.ts';
 import { isZeroizedByOwner } from '../lifecycle/tampering.ts';
 import type { ClusterRecord } from '../model/cluster.ts';
 
-export interface Outage {
-  readonly account: string;
+/** Its `detail` names the key store or the cluster, the cause, and the command that ends the outage. */
+export interface Outage extends OwnerFinding {
   /** Undefined for a key store whose cluster is deleted. */
   readonly cluster: ClusterRecord | undefined;
   /** Whether an HSM waits for the unlock code. */
   readonly isLocked: boolean;
-  /** Names the key store or the cluster, the cause, and the command that ends the outage. */
-  readonly detail: string;
 }
 
 /**
@@ -30,14 +29,19 @@ export async function findOutages({ clusters, keyStores, host }: CloudHsm): Prom
   const active = new Map(all.filter(({ state }) => state === 'ACTIVE').map((each) => [each.id, each]));
   const withStore = new Set(stores.map(({ clusterId }) => clusterId));
 
-  function check(name: string, { account, region }: KeyStoreRecord | ClusterRecord, cluster?: ClusterRecord) {
+  function check(name: string, resource: KeyStoreRecord | ClusterRecord, cluster?: ClusterRecord) {
+    const { account, region } = resource;
     const users = cluster && withStore.has(cluster.id) ? [{ CloudHsmClusterId: cluster.id }] : [];
     const fault = cluster
       ? clusterFault(describeCluster(cluster, host), { region, stores: users })
       : noClusterFault;
     if (fault?.kind !== 'unusable') return [];
     const isLocked = cluster?.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) ?? false;
-    return { account, cluster, isLocked, detail: `${name} of account ${account}: ${describeFault(fault)}` };
+    return {
+      ...findingAbout(resource, `${name} of account ${account}: ${describeFault(fault)}`),
+      cluster,
+      isLocked,
+    };
   }
 
   return [

@@ -26,6 +26,7 @@ import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import type { Platform } from '@lockholm/platform/service/platform';
+import type { OwnerFinding } from '@lockholm/platform/service/problems';
 import { keyPolicyNames } from '../access-review/external-permissions.ts';
 import { type FoundData, findStoredData } from './stored-data.ts';
 
@@ -50,7 +51,7 @@ interface Candidate extends Pick<KeyRecord, 'account' | 'region' | 'id' | 'creat
 type NeededKey = Candidate & Pick<KeyAtRisk, 'StoredData' | 'LastAttempt'>;
 
 export interface KeyWarnings {
-  readonly warnings: readonly string[];
+  readonly warnings: readonly OwnerFinding[];
   /** The number of accounts with a loss that is not acknowledged. */
   readonly accounts: number;
 }
@@ -73,15 +74,20 @@ export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Pr
     .flatMap((keys) => keys.slice(0, MAX_WARNINGS).map((key, turn) => ({ key, turn })))
     .sort((a, b) => a.turn - b.turn)
     .slice(0, MAX_WARNINGS);
-  const warnings = await Array.fromAsync(shown, async ({ key }) => {
+  const warnings: OwnerFinding[] = await Array.fromAsync(shown, async ({ key }) => {
     const risk = await describeLoss(key, parts.kms);
-    const remedy = risk.Command === undefined ? foreignKeyAdvice(risk) : `To keep the key: ${risk.Command}`;
-    return `${describeRisk(risk, parts.clock.now())} ${remedy}`;
+    const detail = `${describeRisk(risk, parts.clock.now())} ${remedyOf(risk)}`;
+    return { detail, owner: { account: key.account } };
   });
   if (risks.length > MAX_WARNINGS)
-    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
+    warnings.push({
+      detail: 'More keys are at risk. To list those of an account: lockholm key list --at-risk',
+    });
   return { warnings, accounts: byAccount.size };
 }
+
+export const remedyOf = (risk: KeyAtRisk): string =>
+  risk.Command === undefined ? foreignKeyAdvice(risk) : `To keep the key: ${risk.Command}`;
 
 /** Returns the keys at risk, the most urgent first. Data that cannot be checked counts as present. */
 async function findNeededKeys(parts: RiskParts, account: AccountId | undefined) {

@@ -175,7 +175,10 @@ async function sourcesOf(
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
     keyWarnings: (account) =>
-      findKeyWarnings(lockholm, account).then(({ warnings }) => warnings, warnOfDamage),
+      findKeyWarnings(lockholm, account).then(
+        ({ warnings }) => warnings.map(({ detail }) => detail),
+        warnOfDamage,
+      ),
     unusableReason: (arn) => findUnusableReason(lockholm, arn),
     erasurePending: () => erasurePending(rows, clock.now(), apiProcess.areDeletionsHeld),
     // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not

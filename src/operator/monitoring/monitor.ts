@@ -2,17 +2,9 @@
 
 import type { Log } from '@lockholm/base/log';
 import { isOutage } from '@lockholm/base/outage';
-import type { OwnerFinding, Problems, ProblemText } from '@lockholm/platform/service/problems';
+import type { OwnerFinding, Problem, Problems } from '@lockholm/platform/service/problems';
 import { problemLevels } from '@lockholm/platform/service/problems';
 import type { RunningSubsystem, Subsystem } from '@lockholm/platform/service/subsystem';
-
-export interface Problem extends ProblemText {
-  readonly kind: string;
-  /** The detector's description of the problem. */
-  readonly detail: string;
-  /** Whether it is only listed, and so fails no check and raises no alert. */
-  readonly isNotice: boolean;
-}
 
 type Watched = Pick<Subsystem, 'problems'>;
 
@@ -138,7 +130,9 @@ export class Monitor {
   }
 
   async #findTenants(): Promise<void> {
-    const accounts = this.kinds.flatMap((kind) => this.#detect(kind)).flatMap(({ account }) => account ?? []);
+    const accounts = this.kinds
+      .flatMap((kind) => this.#detect(kind))
+      .flatMap(({ owner, needsOwner }) => (needsOwner && owner?.account) || []);
     const tenants = new Set<string>();
     for (const account of new Set(accounts))
       if (!(await this.#isOperatorAccount(account))) tenants.add(account);
@@ -149,10 +143,11 @@ export class Monitor {
     return this.kinds.flatMap((kind) => {
       if (onlyLevel !== undefined && kind.level !== onlyLevel) return [];
       const { owner: _, detect: __, ...text } = kind;
-      return this.#detect(kind).map(({ detail, account, isNotice = false }) => ({
+      return this.#detect(kind).map(({ detail, owner, needsOwner = false, isNotice = false }) => ({
         ...text,
         detail,
-        isNotice: isNotice || this.#tenants.has(account),
+        owner,
+        isNotice: isNotice || (needsOwner && this.#tenants.has(owner?.account)),
       }));
     });
   }

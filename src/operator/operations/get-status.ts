@@ -25,9 +25,10 @@ import { StoreError } from '@lockholm/platform/database/contract';
 import { isAlive, type JobStatus } from '@lockholm/platform/database/nodes';
 import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
+import type { Problem } from '@lockholm/platform/service/problems';
 import { describeProgress, progressMembers } from '@lockholm/seal-rotation/operations/describe-domain';
+import { readLastDrill } from '../drill-record.ts';
 import { lowDiskIds } from '../monitoring/disks.ts';
-import type { Problem } from '../monitoring/monitor.ts';
 import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
 import { sandboxShape } from '../sandbox.ts';
 import { findSignInState } from './sign-in-state.ts';
@@ -88,6 +89,10 @@ const output = structure(
     Problems: listOf(problem),
     /** Findings that need no operator, such as another tenant's locked HSMs. Absent if there are none. */
     Notices: listOf(problem),
+    /** The space on each disk that the server or one of its hosts writes to. */
+    Disks: listOf(structure({ Id: text, Bytes: count, FreeBytes: count })),
+    /** The last restore drill of the present repository on this machine, if there was one. */
+    LastDrill: structure({ Time: text, Passed: flag }),
     /** The ids of the disks that the problem `DiskLow` is about. */
     LowDisks: listOf(text),
     /** The server's certificates and trusted CAs. `Source` names the setting and its files. */
@@ -188,6 +193,7 @@ const output = structure(
     'DigestFallback',
     'DiskProblem',
     'Domain',
+    'LastDrill',
     'Nodes',
     'Notices',
     'ObjectBucket',
@@ -229,6 +235,8 @@ export const getStatus = (parts: OperatorParts) =>
       }));
       const signIn =
         server.access && (await findSignInState(parts.rows, server.access()).catch(() => undefined));
+      const backup = await parts.backup();
+      const drill = await readLastDrill(server.data).catch(() => undefined);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
       return {
@@ -243,6 +251,11 @@ export const getStatus = (parts: OperatorParts) =>
         ...(server.node && { Nodes: await describeNodes(server.node) }),
         ...(server.database && { Database: await describeDatabase(server.database) }),
         ...describeProblems(problems),
+        Disks: server
+          .measureDisks()
+          .map(({ id, total, bytes }) => ({ Id: id, Bytes: total, FreeBytes: bytes })),
+        ...(drill?.repository === backup.Repository &&
+          drill && { LastDrill: { Time: isoTime(drill.time), Passed: drill.passed } }),
         LowDisks: lowDiskIds(server.measureDisks()),
         Certificates: server
           .certificates()
@@ -276,7 +289,7 @@ export const getStatus = (parts: OperatorParts) =>
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         ...(accounts && { Accounts: accounts.length }),
         ...(theft && accounts && { Theft: describeTheft(theft, accounts) }),
-        Backup: await parts.backup(),
+        Backup: backup,
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
         Facts: server.facts().map(declared),

@@ -10,7 +10,8 @@ import type { SharedAlert } from './alerts.ts';
 
 /**
  * The severity levels, most urgent first. `unready` and `degraded` appear in health checks, and their alerts
- * are critical.
+ * are normally critical. A problem is critical only if data is unreadable, is being lost or is not being backed
+ * up, or if an attack is likely.
  */
 export const problemLevels = ['unready', 'degraded', 'critical', 'warning'] as const;
 
@@ -20,11 +21,20 @@ export interface ProblemText {
    */
   readonly alert?: SharedAlert;
   readonly level: (typeof problemLevels)[number];
+  /** Set if the alert is only a warning, although the problem fails health checks. */
+  readonly canWait?: true;
   /** How long the problem must last before its alert fires. */
   readonly minutes: number;
   /** A short description. Health checks show it to any client. */
   readonly summary: string;
   readonly advice: string;
+}
+
+/** An account, and optionally its key store or cluster. */
+export interface FindingOwner {
+  readonly account: string;
+  readonly region?: string;
+  readonly id?: string;
 }
 
 /**
@@ -34,10 +44,15 @@ export interface ProblemText {
 export interface OwnerFinding {
   readonly detail: string;
   /**
-   * Set if only the owner of this account can fix it, as with locked HSMs. The finding is then a notice,
-   * unless the account is the operator's own.
+   * Set if the finding is about one account's resource. That account then sees it too, so `detail` MUST name
+   * nothing of another account, and no path of the server.
    */
-  readonly account?: string;
+  readonly owner?: FindingOwner;
+  /**
+   * Set if only the owner can fix it, as with locked HSMs. The finding is then a notice, unless the account is
+   * the operator's own.
+   */
+  readonly needsOwner?: boolean;
   /** Whether it is a notice in any account, because its owner chose it or another problem has its cause. */
   readonly isNotice?: boolean;
 }
@@ -48,7 +63,8 @@ export interface OwnerFinding {
  * health check, so the detectors for `unready` and `degraded` get no stored state, and MUST only read memory.
  */
 type Detector<Started, State> =
-  | { readonly level: 'unready' | 'degraded'; detect(started: Started): string | undefined }
+  | { readonly level: 'unready'; detect(started: Started): string | undefined }
+  | { readonly level: 'degraded'; detect(started: Started): string | readonly OwnerFinding[] | undefined }
   | {
       readonly level: 'critical' | 'warning';
       detect(started: Started, state: State | undefined): string | readonly OwnerFinding[] | undefined;
@@ -63,6 +79,22 @@ export interface Problems<Started = unknown, State = unknown> {
   /** The problems by name. Within a level, the most urgent comes first. */
   readonly kinds: Readonly<Record<string, ProblemText & Detector<Started, State>>>;
 }
+
+/** A problem or notice that a server has now. */
+export interface Problem extends ProblemText {
+  readonly kind: string;
+  /** The detector's description of the problem. */
+  readonly detail: string;
+  readonly owner?: FindingOwner | undefined;
+  /** Whether it is only listed, and so fails no check and raises no alert. */
+  readonly isNotice: boolean;
+}
+
+/** Returns the finding about a key store or a cluster. By default, it only names that resource. */
+export const findingAbout = ({ account, region, id }: Required<FindingOwner>, detail = id): OwnerFinding => ({
+  detail,
+  owner: { account, region, id },
+});
 
 /** Joins names into the result of a detector, which is undefined if there are none. */
 export const listed = (names: readonly string[] = []): string | undefined => names.join(', ') || undefined;

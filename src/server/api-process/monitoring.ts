@@ -6,11 +6,12 @@
 import { journalPath } from '@lockholm/base/files/data-files';
 import { DiskSpaceMonitor } from '@lockholm/base/files/disk-monitor';
 import { repeat } from '@lockholm/base/scheduling/repeat';
+import { lockholmService } from '@lockholm/lockholm-api';
 import { operatorSubsystem } from '@lockholm/operator';
 import { diskGauges } from '@lockholm/operator/monitoring/disks';
 import { FailedAuthentication } from '@lockholm/operator/monitoring/failed-authentication';
 import { Monitor } from '@lockholm/operator/monitoring/monitor';
-import { isOperatorAccount } from '@lockholm/operator/monitoring/own-accounts';
+import { hasTenants, isOperatorAccount } from '@lockholm/operator/monitoring/own-accounts';
 import type { WatchedServer } from '@lockholm/operator/problems';
 import { readLastDrill } from '../drill-record.ts';
 import { createHeartbeat } from './heartbeat.ts';
@@ -56,8 +57,15 @@ export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
     },
   } satisfies WatchedServer;
   const own = { definition: operatorSubsystem, started: watched };
-  const monitor = new Monitor([...apiProcess.host.running, own, ...apiProcess.others], log, (account) =>
-    isOperatorAccount(apiProcess.rows, apiProcess.live.current.facts, account),
+  const { rows, live, host } = apiProcess;
+  const isOwn = (account: string) => isOperatorAccount(rows, live.current.facts, account);
+  const monitor = new Monitor([...host.running, own, ...apiProcess.others], log, isOwn);
+  void host.use(lockholmService).then((service) =>
+    service.monitor.connect({
+      inspect: () => monitor.inspect(),
+      isOperatorAccount: isOwn,
+      hasTenants: () => hasTenants(rows, live.current.facts),
+    }),
   );
   return { ...watched, monitor, heartbeat: createHeartbeat(apiProcess, monitor), scrapes: {} };
 }

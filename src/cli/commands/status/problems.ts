@@ -1,11 +1,14 @@
 /** Completes and formats the list of problems of `lockholm status`. */
 
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { counted } from '@lockholm/base/text/counted';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import type { Settings } from '@lockholm/settings/settings';
 import { findMissedRotation, findOutdatedCopies } from '../../doctor/recovery-copies.ts';
-import { rootProfileOf } from '../../setup/recovery-folder.ts';
+import { rootProfileOf, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
+import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 
 type Problem = Status['Problems'][number];
@@ -79,3 +82,29 @@ export function problemsText({
   ];
   return lines.length > 0 ? lines : [Theft?.UnsecuredAccounts ? 'none besides the theft' : 'none'];
 }
+
+const isCritical = ({ Level }: Problem): boolean => Level !== 'warning';
+
+/** Returns the first line of the status. */
+export function verdictOf(problems: readonly Problem[]): string {
+  const critical = problems.filter(isCritical).length;
+  const warnings = counted(problems.length - critical, 'warning', 'warnings');
+  if (critical > 0)
+    return `CRITICAL: ${counted(critical, 'critical problem', 'critical problems')} and ${warnings}`;
+  return problems.length > 0 ? `WARNING: ${warnings}` : 'OK: no problems';
+}
+
+/** Sets the exit code for a critical problem. With `isStrict`, it throws Failure for any problem. */
+export function applyExitCode(problems: readonly Problem[], isStrict: boolean | undefined): void {
+  if (problems.some(isCritical)) process.exitCode = EXIT_FAILURE;
+  const kinds = new Set(problems.map(({ Kind }) => Kind));
+  if (isStrict && kinds.size > 0) throw new Failure(`The server needs attention: ${[...kinds].join(', ')}.`);
+}
+
+/** Names what the status could not check. */
+export const uncheckedText = (status: Status, settings: Settings): readonly string[] =>
+  settings.recoveryFolder !== null &&
+  isOfServer(status, settings) &&
+  !existsSync(join(settings.recoveryFolder, SETTINGS_COPY))
+    ? [`the recovery folder ${settings.recoveryFolder}, which is not connected`]
+    : [];

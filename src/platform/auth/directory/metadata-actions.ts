@@ -123,6 +123,7 @@ export const metadataActions: readonly string[] = [
   'lockholm:ListOperatorActions',
   'lockholm:ListOrders',
   'lockholm:ListPeople',
+  'lockholm:ListProblems',
   'lockholm:PreviewRekey',
   'lockholm:ReportCustody',
   's3:GetAccelerateConfiguration',

@@ -66,7 +66,7 @@ const inventoryEntry = structure(
 );
 export type InventoryEntry = ValueOf<typeof inventoryEntry>;
 
-const keyAtRisk = structure(
+export const keyAtRisk = structure(
   {
     KeyArn: doc(text, 'The ARN of the key.'),
     Aliases: doc(listOf(text), 'The aliases of the key, if it is a key of your account.'),

@@ -1,0 +1,215 @@
+/**
+ * The list of problems for callers of the API: the console's home page, and `lockholm status --profile`.
+ *
+ * It comes from the monitor behind `lockholm status`. A finding's text can name any account's resources and the
+ * server's paths, so a caller gets a text only if it is known to be the caller's own business.
+ */
+
+import { hostname } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { describeRisk, UNCHECKED_RESOURCES } from '@lockholm/base/aws/keys-at-risk';
+import type { ListedProblem, ListKeysAtRiskResponse } from '@lockholm/base/aws/shapes/lockholm';
+import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
+import { counted } from '@lockholm/base/text/counted';
+import { isAllowed } from '@lockholm/platform/auth/authorizer';
+import type { Problem } from '@lockholm/platform/service/problems';
+import { noResource } from '@lockholm/platform/service/resolvers';
+import type { LockholmAction } from '@lockholm/policy/own-actions';
+import { findKeysAtRisk, remedyOf } from './keys/at-risk.ts';
+import { operation } from './operation.ts';
+import { lockholmProblems } from './problems.ts';
+
+/** The server's monitor. */
+export interface ProblemSource {
+  inspect(): Promise<readonly Problem[]>;
+  isOperatorAccount(account: string): Promise<boolean>;
+  /** Whether any account is not one of the operator's own. */
+  hasTenants(): Promise<boolean>;
+}
+
+/** After an inspection, the next one waits this many times as long, but no longer than `MAX_PAUSE_MS`. */
+const PAUSE_FACTOR = 4;
+const MAX_PAUSE_MS = 3000;
+
+/** Gives callers a new inspection, at a pace at which no account can keep the server busy with them. */
+export class PacedMonitor {
+  readonly #source = Promise.withResolvers<ProblemSource>();
+  #problems: readonly Problem[] = [];
+  #notBefore = 0;
+
+  /** The monitor reads from all services, so the server calls this after they have started. */
+  readonly connect = this.#source.resolve;
+
+  readonly #refresh = coalesceRuns(async () => {
+    const source = await this.#source.promise;
+    await delay(Math.max(0, this.#notBefore - performance.now()));
+    const began = performance.now();
+    this.#problems = await source.inspect();
+    const ended = performance.now();
+    this.#notBefore = ended + Math.min(PAUSE_FACTOR * (ended - began), MAX_PAUSE_MS);
+  });
+
+  async inspect(): Promise<Omit<ProblemSource, 'inspect'> & { readonly problems: readonly Problem[] }> {
+    await this.#refresh();
+    return { ...(await this.#source.promise), problems: this.#problems };
+  }
+}
+
+const SERVER_ACTION: LockholmAction = 'lockholm:ListServerProblems';
+const KEY_AT_RISK = 'KeyAtRisk';
+const MAX_RISKS = 5;
+
+/** The advice of the detectors is for the operator. */
+const OWNER_ADVICE = '`lockholm key-store list` shows the cause, and the command that fixes it.';
+
+export const listProblems = operation('ListProblems', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  async run(_input, call, _, parts) {
+    const { account } = call;
+    const risks = await parts.keyScans.run(account, () => findKeysAtRisk(parts, account));
+    const { problems, isOperatorAccount, hasTenants } = await parts.monitor.inspect();
+    const isOperator = await isOperatorAccount(account);
+    const seesServer =
+      isOperator &&
+      (await isAllowed(parts.authorizer, call, { action: SERVER_ACTION, resource: '*', account }));
+    // The monitor's keys at risk are some minutes old, and at most ten.
+    const found = problems.filter(({ kind, owner }) => kind !== KEY_AT_RISK || owner?.account !== account);
+    const ofKeys = describeRisks(risks, call.time);
+    if (seesServer)
+      return {
+        Problems: [...serverView(found, account, await hasTenants()), ...ofKeys].sort(byUrgency),
+        CoversServer: true,
+        Unchecked: [...uncheckedKeys(risks), ...uncheckedOnServer(parts.live.current.store !== null)],
+      };
+    const notBackedUp = parts.cloudHsm.images.whyNotBackedUp(undefined);
+    return {
+      Problems: [...ownerView(found, account), ...ofKeys, ...describeMissingBackup(notBackedUp)],
+      CoversServer: false,
+      Unchecked: [
+        ...uncheckedKeys(risks),
+        ...(problems.some(({ kind }) => kind === 'StateUnreadable')
+          ? ['Key stores and HSMs, whose state cannot be read now.']
+          : []),
+        `The server itself, ${isOperator ? `which needs the permission ${SERVER_ACTION}` : 'which only its operator sees'}.`,
+      ],
+    };
+  },
+});
+
+const describe = ({ kind, alert, level, summary, advice }: Problem) => ({
+  Kind: kind,
+  Alert: alert ?? kind,
+  Level: level,
+  Summary: summary,
+  Advice: advice,
+  Count: 1,
+});
+
+const resourceOf = ({ owner }: Problem) =>
+  owner?.id !== undefined && { Resource: owner.id, Region: owner.region };
+
+/** Returns the findings about the account's own resources. Another tenant's notice is a problem to its owner. */
+export const ownerView = (problems: readonly Problem[], account: string): readonly ListedProblem[] =>
+  problems
+    .filter(({ owner }) => owner?.account === account)
+    .map((problem) => ({
+      ...describe(problem),
+      ...resourceOf(problem),
+      Detail: problem.detail,
+      Advice: OWNER_ADVICE,
+      IsNotice: false,
+    }));
+
+/**
+ * Returns every finding. If the server has tenants, those that are not about the account's own resources are
+ * only counted, because even a finding about the backup can name a tenant's volume.
+ */
+export function serverView(
+  problems: readonly Problem[],
+  account: string,
+  hasTenants: boolean,
+): readonly ListedProblem[] {
+  const Machine = hostname();
+  const { shown = [], withheld = [] } = Object.groupBy(problems, ({ owner }) =>
+    !hasTenants || owner?.account === account ? 'shown' : 'withheld',
+  );
+  const groups = Map.groupBy(withheld, ({ kind, isNotice }) => `${kind} ${isNotice}`);
+  return [
+    ...shown.map((problem) => ({
+      ...describe(problem),
+      ...(problem.owner?.account === account && resourceOf(problem)),
+      Detail: problem.detail,
+      IsNotice: problem.isNotice,
+      Machine,
+    })),
+    ...groups
+      .values()
+      .flatMap(([first, ...others]) =>
+        first ? [{ ...describe(first), Count: 1 + others.length, IsNotice: first.isNotice, Machine }] : [],
+      ),
+  ];
+}
+
+const byUrgency = (a: ListedProblem, b: ListedProblem): number =>
+  Number(a.Level === 'warning') - Number(b.Level === 'warning');
+
+function describeRisks({ Keys, Omitted }: ListKeysAtRiskResponse, now: number): readonly ListedProblem[] {
+  const { level, summary } = lockholmProblems.kinds[KEY_AT_RISK];
+  const common = { Kind: KEY_AT_RISK, Alert: KEY_AT_RISK, Level: level, Summary: summary, IsNotice: false };
+  const open = Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
+  // Acknowledged losses are listed last. So if the list has one, all omitted losses are acknowledged too.
+  const more = open.slice(MAX_RISKS).length + (open.length === Keys.length ? Omitted : 0);
+  const Advice = '`lockholm key list --at-risk` lists the keys at risk.';
+  return [
+    ...open
+      .slice(0, MAX_RISKS)
+      .map((risk) => ({
+        ...common,
+        Advice,
+        Count: 1,
+        Detail: `${describeRisk(risk, now)} ${remedyOf(risk)}`,
+        Key: risk,
+      })),
+    ...(more === 0
+      ? []
+      : [
+          {
+            ...common,
+            Advice,
+            Count: more,
+            Detail: `${counted(more, 'more key is', 'more keys are')} at risk.`,
+          },
+        ]),
+  ];
+}
+
+const describeMissingBackup = (Detail: string | undefined): readonly ListedProblem[] =>
+  Detail === undefined
+    ? []
+    : [
+        {
+          Kind: 'KeysNotBackedUp',
+          Alert: 'KeysNotBackedUp',
+          Level: 'warning',
+          Summary: 'Your keys are not safely backed up.',
+          Detail,
+          Advice: 'Tell the server’s operator.',
+          Count: 1,
+          IsNotice: false,
+        },
+      ];
+
+const uncheckedKeys = ({ Unreadable, IsIncomplete }: ListKeysAtRiskResponse): readonly string[] => [
+  ...(Unreadable > 0
+    ? [`${counted(Unreadable, 'damaged key', 'damaged keys')}. Tell the server’s operator.`]
+    : []),
+  ...(IsIncomplete ? [UNCHECKED_RESOURCES] : []),
+];
+
+const uncheckedOnServer = (isNode: boolean): readonly string[] => [
+  `The recovery folder, which \`lockholm status\` checks on ${hostname()} while the folder is connected.`,
+  ...(isNode ? [`The disks and certificates of the nodes other than ${hostname()}.`] : []),
+];
