@@ -21,7 +21,9 @@ groups:
           description: Look for `child-restart` in the server log. `SIGKILL` there means that the process hung or ran out of memory.
       - alert: LockholmServerErrors
         expr: sum by (job, instance) (rate(lockholm_call_errors_total{fault="server"}[5m])) / sum by (job, instance)
-          (rate(lockholm_call_duration_seconds_count[5m])) > 0.01
+          (rate(lockholm_call_duration_seconds_count[5m])) > 0.01 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|ObjectBucketFailing|VolumesFailing"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -38,7 +40,9 @@ groups:
           summary: More accounts have a key at risk than an hour ago, when `LockholmKeyAtRisk` already applied.
           description: "`lockholm status` names the keys. Respond as for `LockholmKeyAtRisk`."
       - alert: LockholmStarting
-        expr: lockholm_problem{kind="Starting"} == 1
+        expr: lockholm_problem{kind="Starting"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
+          == 1
         for: 10m
         labels:
           severity: critical
@@ -47,7 +51,8 @@ groups:
           description: The server log shows what it is waiting for, such as the database. A large init file can also delay the
             start.
       - alert: LockholmDatabaseUnavailable
-        expr: lockholm_problem{kind="DatabaseUnavailable"} == 1
+        expr: lockholm_problem{kind="DatabaseUnavailable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull"} == 1
         for: 1m
         labels:
           severity: critical
@@ -59,12 +64,13 @@ groups:
         expr: lockholm_problem{kind="ClockOffset"} == 1
         for: 1m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: The clock of this node differs from that of the database, so it refuses calls and cannot become the leader.
           description: Find out which of the two is wrong, and synchronise it. The node resumes automatically.
       - alert: LockholmDiskUnwritable
-        expr: lockholm_problem{kind="AuditLogUnwritable"} == 1
+        expr: lockholm_problem{kind="AuditLogUnwritable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable"} == 1
         for: 1m
         labels:
           severity: critical
@@ -74,7 +80,7 @@ groups:
           description: Find the cause in the server log. If the disk is full, free some space; the next successful call ends the
             problem. After an I/O error, repair the disk and restart the server.
       - alert: LockholmDiskUnwritable
-        expr: lockholm_problem{kind="DiskFull"} == 1
+        expr: lockholm_problem{kind="DiskFull"} == 1 unless on (job, instance) lockholm_problem{kind=~"Sealed"} == 1
         for: 0m
         labels:
           severity: critical
@@ -84,7 +90,8 @@ groups:
           description: Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, and
             nothing that it acknowledged is lost.
       - alert: LockholmKeyHostUnavailable
-        expr: lockholm_problem{kind="KeyHostUnavailable"} == 1
+        expr: lockholm_problem{kind="KeyHostUnavailable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable"} == 1
         for: 1m
         labels:
           severity: critical
@@ -95,7 +102,8 @@ groups:
             revoke-access`, the server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm
             init --restore`."
       - alert: LockholmEngineUnavailable
-        expr: lockholm_problem{kind="EngineUnavailable"} == 1
+        expr: lockholm_problem{kind="EngineUnavailable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable"} == 1
         for: 1m
         labels:
           severity: critical
@@ -107,7 +115,7 @@ groups:
         expr: lockholm_problem{kind="EngineStalled"} == 1
         for: 0m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: A cryptographic engine has left a call unanswered for more than five seconds, so calls that use keys are slow
             or fail.
@@ -136,7 +144,7 @@ groups:
         expr: lockholm_problem{kind="HandedOver"} == 1
         for: 30m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: The server has been handed over to a successor, and refuses all calls.
           description: Stop this server when its successor is working. To use this server again instead, run `lockholm backup
@@ -163,7 +171,9 @@ groups:
             as evidence, and inform the tenant. Once the machine is trusted again, the tenant replaces the HSM with the
             command that `lockholm status` shows.
       - alert: LockholmClusterUnavailable
-        expr: lockholm_problem{kind="ClusterUnavailable"} == 1
+        expr: lockholm_problem{kind="ClusterUnavailable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
+          == 1
         for: 2m
         labels:
           severity: critical
@@ -209,7 +219,9 @@ groups:
           description: HSMs with manual unlock are locked after each restart. Their owner unlocks them with the command that
             `lockholm status` shows. The locked HSMs of other tenants are listed there too, but raise no alert.
       - alert: LockholmKeyStoreUnavailable
-        expr: lockholm_problem{kind="KeyStoreUnavailable"} == 1
+        expr: lockholm_problem{kind="KeyStoreUnavailable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -275,16 +287,6 @@ groups:
           summary: The certificate of an HSM cluster, or of its CA, has expired, so its keys cannot be used.
           description: No key is lost. Check the clock, then inform the tenant, whose administrator runs `lockholm hsm certificate
             renew`. You cannot do that for them. Key stores resume automatically.
-      - alert: LockholmDiskAtReserve
-        expr: lockholm_problem{kind="UploadsRefused"} == 1
-        for: 1m
-        labels:
-          severity: critical
-          cause: UploadsRefused
-        annotations:
-          summary: The disk has no space left for S3 uploads.
-          description: Enlarge the disk, or have tenants delete objects. `lockholm admin storage usage` shows which accounts use
-            the space, and `lockholm admin storage limit` limits them.
       - alert: LockholmObjectBucketFailing
         expr: lockholm_problem{kind="ObjectBucketFailing"} == 1
         for: 2m
@@ -295,7 +297,7 @@ groups:
           description: S3 requests that need object content fail with status 503; the other services are not affected. Check the
             store, the network and the file in `--objects-credentials`. The server resumes automatically.
       - alert: LockholmVolumesFailing
-        expr: lockholm_problem{kind="VolumesFailing"} == 1
+        expr: lockholm_problem{kind="VolumesFailing"} == 1 unless on (job, instance) lockholm_problem{kind=~"DiskFull"} == 1
         for: 1m
         labels:
           severity: critical
@@ -306,7 +308,9 @@ groups:
             repair the disk and restart the server. If a separate host is permanently lost, run `lockholm machine
             mark-lost volume-host`."
       - alert: LockholmVolumeNotServed
-        expr: lockholm_problem{kind="VolumeNotServed"} == 1
+        expr: lockholm_problem{kind="VolumeNotServed"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|VolumesFailing"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -337,15 +341,6 @@ groups:
             again.
           description: If the file was moved, move it back. Otherwise check the backup with `lockholm backup drill` before you
             stop the server, and restore it with the command that `lockholm status` shows.
-      - alert: LockholmNoLeader
-        expr: lockholm_problem{kind="NoLeader"} == 1
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: No node is known to be the leader, so rotations, deletions and other background work may have stopped.
-          description: "`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can
-            write to the database."
       - alert: LockholmSealFileUnusable
         expr: lockholm_problem{kind="SealFileUnusable"} == 1
         for: 5m
@@ -356,16 +351,6 @@ groups:
             start.
           description: Do not restart the server or its key host. Mount the disk of the seal, or put back the current copy from
             the recovery folder.
-      - alert: LockholmSealSlotFailing
-        expr: lockholm_problem{kind="SealSlotFailing"} == 1
-        for: 65m
-        labels:
-          severity: critical
-        annotations:
-          summary: A seal slot that uses a command or a PKCS#11 token is failing, so the server may stay sealed after its next
-            start.
-          description: "`lockholm seal show --check` tests the slot again, and shows why it fails. Do not restart the server until
-            it works, or until another slot is added and verified."
       - alert: LockholmAuditLogAltered
         expr: lockholm_problem{kind="AuditLogTruncated"} == 1
         for: 0m
@@ -387,7 +372,8 @@ groups:
           description: Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it
             happened, and the file `journal/refused` or the table `lockholm.log_refused` has what was forged.
       - alert: LockholmRowsRefused
-        expr: lockholm_problem{kind="RowsRefused"} == 1
+        expr: lockholm_problem{kind="RowsRefused"} == 1 unless on (job, instance) lockholm_problem{kind=~"StartedOnRefusedRows"}
+          == 1
         for: 0m
         labels:
           severity: critical
@@ -397,7 +383,9 @@ groups:
             repaired rows. If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next
             steps. When you know the cause, run `lockholm admin scrub --acknowledge`.
       - alert: LockholmCheckpointFailing
-        expr: lockholm_problem{kind="CheckpointFailing"} == 1
+        expr: lockholm_problem{kind="CheckpointFailing"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|StartedOnRefusedRows"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -440,7 +428,9 @@ groups:
             problem’s details. If the HSMs are only locked, or their host is only switched off, the problem also ends
             when they are back. To give up the data instead, run `lockholm backup mark-lost`.
       - alert: LockholmVolumeBackupStale
-        expr: lockholm_problem{kind="VolumeBackupStale"} == 1
+        expr: lockholm_problem{kind="VolumeBackupStale"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|BackupFailing|BackupContentBehind|VolumesFailing|VolumeDataLost"}
+          == 1
         for: 60m
         labels:
           severity: critical
@@ -449,7 +439,9 @@ groups:
           description: Look for `not captured` in the server log, and check that the repository is fast enough for the blocks that
             change. The server retries at each `backup-volume-interval`.
       - alert: LockholmBackupFailing
-        expr: lockholm_problem{kind="BackupFailing"} == 1
+        expr: lockholm_problem{kind="BackupFailing"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -458,18 +450,9 @@ groups:
           description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
             the reason. The server then catches up. While the repository cannot be written, new key material is refused
             and changes are not backed up.
-      - alert: LockholmBackupSlow
-        expr: lockholm_problem{kind="BackupSlow"} == 1
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up
-            yet.
-          description: Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. If
-            the server is lost before that, repeat that change on its successor before you resume the accounts.
       - alert: LockholmDiskAtReserve
-        expr: lockholm_problem{kind="BackupContentBehind"} == 1
+        expr: lockholm_problem{kind="BackupContentBehind"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"BackupFailing"} == 1
         for: 5m
         labels:
           severity: critical
@@ -481,7 +464,8 @@ groups:
             fit. The repository keeps overwritten and deleted content for `backup-days`. That content does not count
             towards any account’s limit.
       - alert: LockholmBackupLacksContent
-        expr: lockholm_problem{kind="BackupLacksContent"} == 1
+        expr: lockholm_problem{kind="BackupLacksContent"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"BackupFailing|ObjectBucketFailing|VolumesFailing|VolumeDataLost"} == 1
         for: 5m
         labels:
           severity: critical
@@ -511,7 +495,7 @@ groups:
             or `VACUUM`. S3 now refuses listings. Earlier ones may have been incomplete, so check clients such as `aws
             s3 sync --delete`. Until the restore, the backup is not pruned, so it also keeps deleted keys.
       - alert: LockholmDataDamaged
-        expr: lockholm_problem{kind="DataDamaged"} == 1
+        expr: lockholm_problem{kind="DataDamaged"} == 1 unless on (job, instance) lockholm_problem{kind=~"DatabaseCorrupt"} == 1
         for: 0m
         labels:
           severity: critical
@@ -520,7 +504,9 @@ groups:
           description: "`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out
             who can write there."
       - alert: LockholmStateUnreadable
-        expr: lockholm_problem{kind="StateUnreadable"} == 1
+        expr: lockholm_problem{kind="StateUnreadable"} == 1 unless on (job, instance)
+          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|RowsRefused"}
+          == 1
         for: 5m
         labels:
           severity: critical
@@ -565,6 +551,16 @@ groups:
           summary: The certificate of an HSM cluster, or of its CA, expires within 90 days.
           description: Inform the tenant, whose administrator runs `lockholm hsm certificate renew`. After that date, clients and
             key stores refuse the cluster until it is renewed.
+      - alert: LockholmDiskAtReserve
+        expr: lockholm_problem{kind="UploadsRefused"} == 1
+        for: 1m
+        labels:
+          severity: warning
+          cause: UploadsRefused
+        annotations:
+          summary: The disk has no space left for S3 uploads.
+          description: Enlarge the disk, or have tenants delete objects. `lockholm admin storage usage` shows which accounts use
+            the space, and `lockholm admin storage limit` limits them.
       - alert: LockholmObjectBucketDisputed
         expr: lockholm_problem{kind="ObjectBucketDisputed"} == 1
         for: 5m
@@ -595,6 +591,15 @@ groups:
           summary: The check for keys at risk has not finished, so such keys may go undetected.
           description: With many keys, the check continues in the background. Run `lockholm status` again in a minute. If the
             problem remains, check whether the machine or its database is overloaded.
+      - alert: LockholmNoLeader
+        expr: lockholm_problem{kind="NoLeader"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: No node is known to be the leader, so rotations, deletions and other background work may have stopped.
+          description: "`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can
+            write to the database."
       - alert: LockholmDrillFailed
         expr: lockholm_problem{kind="DrillFailed"} == 1
         for: 0m
@@ -761,6 +766,16 @@ groups:
             expire.
           description: Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume
             within seven days. If it is right, run `lockholm admin clock acknowledge --yes`.
+      - alert: LockholmSealSlotFailing
+        expr: lockholm_problem{kind="SealSlotFailing"} == 1
+        for: 65m
+        labels:
+          severity: warning
+        annotations:
+          summary: A seal slot that uses a command or a PKCS#11 token is failing, so the server may stay sealed after its next
+            start.
+          description: "`lockholm seal show --check` tests the slot again, and shows why it fails. Do not restart the server until
+            it works, or until another slot is added and verified."
       - alert: LockholmJobFailing
         expr: lockholm_problem{kind="SecretsNotRenewed"} == 1
         for: 5m
@@ -789,6 +804,16 @@ groups:
           description: "`lockholm audit verify` shows the times. Have tenants check the objects that they wrote or deleted then.
             If there was no failover, find out who can write to the database. A synchronous standby prevents such
             losses."
+      - alert: LockholmBackupSlow
+        expr: lockholm_problem{kind="BackupSlow"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up
+            yet.
+          description: Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. If
+            the server is lost before that, repeat that change on its successor before you resume the accounts.
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m

@@ -27,7 +27,6 @@ import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { Problem } from '@lockholm/platform/service/problems';
 import { describeProgress, progressMembers } from '@lockholm/seal-rotation/operations/describe-domain';
-import { readLastDrill } from '../drill-record.ts';
 import { lowDiskIds } from '../monitoring/disks.ts';
 import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
 import { sandboxShape } from '../sandbox.ts';
@@ -235,8 +234,6 @@ export const getStatus = (parts: OperatorParts) =>
       }));
       const signIn =
         server.access && (await findSignInState(parts.rows, server.access()).catch(() => undefined));
-      const backup = await parts.backup();
-      const drill = await readLastDrill(server.data).catch(() => undefined);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
       return {
@@ -289,7 +286,7 @@ export const getStatus = (parts: OperatorParts) =>
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         ...(accounts && { Accounts: accounts.length }),
         ...(theft && accounts && { Theft: describeTheft(theft, accounts) }),
-        Backup: backup,
+        Backup: await parts.backup(),
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
         Facts: server.facts().map(declared),
