@@ -22,6 +22,7 @@ import type { Problem } from '@lockholm/platform/service/problems';
 import type { Settings } from '@lockholm/settings/settings';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
+import type { WatchedServer } from './problems.ts';
 import type { SandboxStatus } from './sandbox.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 
@@ -108,6 +109,7 @@ export interface ServerFacts {
   readonly problems: () => Promise<readonly Problem[]>;
   readonly certificates: () => readonly TrustEntry[];
   readonly measureDisks: () => readonly DiskSpace[];
+  readonly findLastDrill: WatchedServer['findLastDrill'];
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
   /** Describes the calls that are being throttled to save space in the audit log. */

@@ -41,8 +41,8 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   /** Returns the settings that are not applied, because the custodians have not approved them. */
   readonly custodians: { heldBack(): readonly string[] };
   readonly backups: { differsFromLeader(): Promise<boolean> };
-  /** Resolves with the time of the last restore drill, if it tested the present backup and failed. */
-  readonly findFailedDrill: () => Promise<number | undefined>;
+  /** Resolves with the last restore drill, if it tested the present backup. */
+  readonly findLastDrill: () => Promise<{ readonly time: number; readonly passed: boolean } | undefined>;
   /** The scrub is the background check that finds and repairs damage. */
   readonly scrub: { failingChecks(): Promise<readonly string[]> };
   readonly health: NodeHealth;
@@ -81,15 +81,16 @@ const HOW_TO_REPLACE =
   '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart. For the CA of `tls: auto`, run `lockholm admin ca replace` instead.';
 
 export const serverProblems = {
-  async read({ rows, clock, health, backups, scrub, refreshDisks, findFailedDrill }) {
+  async read({ rows, clock, health, backups, scrub, refreshDisks, findLastDrill }) {
     await refreshDisks();
+    const drill = await findLastDrill();
     return {
       overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
       asynchronousDatabase: await health.asynchronousDatabase(),
       loneStandby: await health.loneStandby(),
       hasOtherBackup: await backups.differsFromLeader(),
       failingChecks: await scrub.failingChecks(),
-      failedDrill: await findFailedDrill(),
+      failedDrill: drill?.passed === false ? drill.time : undefined,
     };
   },
   kinds: {

@@ -97,7 +97,10 @@ test('the witness and the verifier accept the log, across a kill and rotations',
   assert.ok(!Problems.some(({ Kind }) => /Witness|Checkpoint/.test(Kind)));
   const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   assert.ok(metrics.includes(`lockholm_checkpoint_size ${Size}\n`) && metrics.includes('_cosignatures 1\n'));
-  assert.match((await lockholm(['status', '--data', server.data])).stdout, /cosigned by witness.example/);
+  assert.match(
+    (await lockholm(['status', '--details', '--data', server.data])).stdout,
+    /cosigned by witness.example/,
+  );
   await server.kill();
   assert.equal((await verify(server, 'saved', '--witness', witness.key)).code, 0);
   server = await start('data');
@@ -162,7 +165,7 @@ test('both refuse a log that was put back with its rows, first as shortened and 
     .Keys?.[0]?.KeyId;
   await assertExit(lockholm(['custody', 'ask', 'operator', String(KeyId), '--data', copy.data]), 3, refusal);
   await assertExit(
-    lockholm(['status', '--data', copy.data]),
+    lockholm(['status', '--details', '--data', copy.data]),
     1,
     /NOT cosigned by witness.example.* \d+ entries behind/,
   );

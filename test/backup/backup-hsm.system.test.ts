@@ -135,7 +135,7 @@ let backupOfNewCode = '';
 
 test('a new key is in the backup at once, and a CloudHSM backup can be made on demand', async () => {
   keys.push(await makeKey());
-  assert.match(await run('status'), /(?:all|its KMS keys \(1\) are) in its backup/);
+  assert.match(await run('status', '--details'), /(?:all|its KMS keys \(1\) are) in its backup/);
   assert.match(await run('hsm', 'backup', '--cluster-id', cluster), new RegExp(`^${cluster}: backup-`));
   const [after] = (await status()).HsmClusters;
   assert.deepEqual([after?.Changed, after?.MissingKeys, after?.State], [false, 0, 'ACTIVE']);
@@ -206,7 +206,7 @@ test('a cluster with locked HSMs appears in the status and in errors, but fails 
     assert.match(text, new RegExp(`${cluster} may not be in the backup: .*lockholm hsm unlock`));
   }
   assert.match(
-    (await lockholm(['status', '--data', server.data])).stdout,
+    (await lockholm(['status', '--details', '--data', server.data])).stdout,
     /its KMS keys \(2\) are in its backup .*\n.*other keys and users are not checked/,
   );
   const { code, stderr } = await lockholm(['hsm', 'backup', '--data', server.data]);

@@ -179,7 +179,7 @@ test('a domain key rotation is shown, and continues after its command is interru
   const waiting = waitForRotation();
   const ended = once(waiting, 'close');
   const said = waiting.stderr.setEncoding('utf8').toArray();
-  const show = async () => (await lockholm(['status', '--data', server.data])).stdout;
+  const show = async () => (await lockholm(['status', '--details', '--data', server.data])).stdout;
   let shown = '';
   const isRotating = async () => {
     shown = await show();

@@ -126,7 +126,7 @@ test('while the bucket is down, only new key material is refused, and the server
   assert.match((await site.call('kms:CreateKey')).text, /cannot be backed up/);
   succeeded(await s3('PUT', '/files/during', { body: 'during'.repeat(2_000_000) }));
   await kms('DisableKey', { KeyId });
-  const { code, stdout } = await lockholm(['status', '--data', path('data')]);
+  const { code, stdout } = await lockholm(['status', '--details', '--data', path('data')]);
   assert.deepEqual([code, /FAILING.*in no backup: changes since/s.test(stdout)], [1, true]);
   proxy.choose = usualFaults();
   await waitFor('the backup to have no problem', async () => (await site.status()).Problem === undefined);

@@ -391,3 +391,13 @@ test('an API process starts its work once, and not at all if it is in recovery m
     assert.deepEqual(started, expected);
   }
 });
+
+test('a recovery point that waits for starting HSMs is no failure of the backup at first', async () => {
+  const detect = async (state: object) => {
+    const { parts } = await serverIn({ continuous: { state: { problem: 'reason', ...state } } });
+    return backupProblems.kinds.BackupFailing?.detect(parts, undefined);
+  };
+  assert.equal(await detect({ isWaiting: true, since: DAY_MS - 119_000 }), undefined);
+  assert.equal(await detect({ isWaiting: true, since: DAY_MS - 120_000 }), 'reason');
+  assert.equal(await detect({}), 'reason');
+});

@@ -128,10 +128,13 @@ test('an older Node is refused because its sandbox is incomplete', () => {
 });
 
 test('status prints text or JSON', async () => {
-  const { stdout, code } = await run('status');
+  const { stdout, code } = await run('status', '--details');
   assert.equal(code, 0);
   assert.match(stdout, /^endpoint +http:\/\/127\.0\.0\.1:4566$/m);
   assert.match(stdout, /^seal +open, a file .*beside the data/m);
+  const brief = (await run('status')).stdout;
+  assert.match(brief, /^status +OK: no problems\nproblems +none\nbackup /);
+  assert.doesNotMatch(brief, /^(?:endpoint|seal|engines|checkpoint) /m);
   const status = await json<{ Endpoint: string; Sealed: boolean }>('status');
   assert.deepEqual([status.Endpoint, status.Sealed], ['http://127.0.0.1:4566', false]);
 });
@@ -274,8 +277,14 @@ test('acknowledging the clock requires confirmation that it is correct', async (
   await rows.commit(schedule({ id: 'k2', kind: 'destroy', due: clock.time, payload: {} }));
   await runner.poll();
   await runner.poll();
-  assert.match((await run('status')).stdout, /WAITING: destroy[\s\S]*lockholm admin clock acknowledge --yes/);
-  assert.match((await lockholm(['status', '--data', operator.data])).stdout, /acknowledge --data \S+ --yes/);
+  assert.match(
+    (await run('status', '--details')).stdout,
+    /WAITING: destroy[\s\S]*lockholm admin clock acknowledge --yes/,
+  );
+  assert.match(
+    (await lockholm(['status', '--details', '--data', operator.data])).stdout,
+    /acknowledge --data \S+ --yes/,
+  );
   await fails(
     2,
     /In doubt: [\s\S]*Waiting: destroy[\s\S]*repeat this command with --yes/,
@@ -290,7 +299,7 @@ test('acknowledging the clock requires confirmation that it is correct', async (
 
 test('without a server, commands say how to start one', async () => {
   const idle = join(folder, 'idle data');
-  const { code, stderr } = await lockholm(['status', '--data', idle]);
+  const { code, stderr } = await lockholm(['status', '--details', '--data', idle]);
   assert.equal(code, 1);
   assert.match(stderr, /no data folder .*idle data/);
   assert.ok(!existsSync(idle));
@@ -300,6 +309,8 @@ test('without a server, commands say how to start one', async () => {
 });
 
 test('stack traces are printed only on request', async () => {
-  const { stderr } = await lockholm(['status', '--data', folder], { env: { LOCKHOLM_DEBUG: '1' } });
+  const { stderr } = await lockholm(['status', '--details', '--data', folder], {
+    env: { LOCKHOLM_DEBUG: '1' },
+  });
   assert.match(stderr, /^ {4}at /m);
 });

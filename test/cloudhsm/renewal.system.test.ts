@@ -54,7 +54,7 @@ const shownStore = () =>
   );
 const decrypt = () => withKms((client) => client.send(new kms.DecryptCommand({ CiphertextBlob: blob })));
 const decrypts = () => waitForSuccess('Decrypt', () => decrypt());
-const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
+const status = async () => (await lockholm(['status', '--details', '--data', server.data])).stdout;
 async function listStores(): Promise<string> {
   const { code, stdout, stderr } = await lockholm(['key-store', 'list'], { env: clientEnvironment(server) });
   assert.equal(code, 0, stderr);

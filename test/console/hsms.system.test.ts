@@ -184,7 +184,7 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
 
   await link(page, 'Home').click();
   await submit(page.getByRole('dialog'), 'Discard');
-  await sees(page, `Key store treasury. ${LOCKED}`);
+  await sees(page, /HsmsLocked: key store cks-\w+ \(treasury\).*key-store unlock/);
   await sees(page, /alias\/ledger .* will be deleted .* volume/);
   for (const count of [`Keys: ${(await kms.listKeys()).Keys?.length}`, 'Buckets: 1', 'Volumes: 2'])
     await link(page, count).waitFor();

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import type { Locator, Page } from 'playwright-core';
+import { allProblems } from '../../src/operator/subsystems.ts';
 import { checkAccessibility, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
 import {
   button,
@@ -81,41 +82,53 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await sees(page, 'This bucket is empty');
 });
 
-test('the overview reports no problems only if every check has succeeded', async (t) => {
+test('the overview reports no problems only if they could be listed', async (t) => {
   const page = await open(t, '/');
-  await sees(page, 'Your keys are not safely backed up');
-  await loaded(page);
-  let failing = '';
-  await page.route('**/', (route) => {
-    const [, name] = route.request().headers()['x-amz-target']?.split('.') ?? [];
-    if (name === failing)
-      return route.fulfill({ status: 500, json: { __type: 'InternalFailure', message: `${name} failed` } });
-    // This server has no backup, so the answer of one that has is simulated.
-    return name === 'DescribeKeyBackup' ? route.fulfill({ json: {} }) : route.continue();
-  });
-  const allClear = page.getByText('These checks found no problems.');
-  await button(page, 'Check again').click();
+  const allClear = page.getByText('The server has no problems.');
   await allClear.waitFor();
-  for (failing of ['DescribeCustomKeyStores', 'DescribeClusters', 'ListKeysAtRisk', 'DescribeKeyBackup']) {
+  await sees(page, 'Not checked: The recovery folder');
+  await page.route('**/', (route) =>
+    route.request().headers()['x-amz-target']?.endsWith('.ListProblems')
+      ? route.fulfill({ status: 500, json: { __type: 'InternalFailure', message: 'the list failed' } })
+      : route.continue(),
+  );
+  await button(page, 'Check again').click();
+  await sees(page, 'the list failed');
+  assert.equal(await allClear.count(), 0);
+});
+
+test('the overview shows one problem, and five', async (t) => {
+  const page = await open(t, '/');
+  await sees(page, 'The server has no problems.');
+  await checkPage(page, 'home-no-problem');
+  const kinds = ['BackupFailing', 'HsmsLocked', 'DiskLow', 'CertificateExpiring', 'DrillFailed'];
+  const problems = allProblems
+    .filter(({ kind }) => kinds.includes(kind))
+    .map(({ kind, level, summary, advice }) => ({
+      ...{ Kind: kind, Alert: kind, Level: level, Summary: summary, Advice: advice },
+      ...{ Count: 1, IsNotice: false, Machine: 'vault' },
+      ...(kind !== 'DiskLow' && { Detail: 'what was observed' }),
+      ...(kind === 'HsmsLocked' && { Resource: 'cks-1', Region: REGION }),
+    }));
+  for (const Problems of [problems.slice(0, 1), problems]) {
+    await page.route('**/', (route) =>
+      route.request().headers()['x-amz-target']?.endsWith('.ListProblems')
+        ? route.fulfill({ json: { Problems, CoversServer: true, Unchecked: ['The recovery folder.'] } })
+        : route.continue(),
+    );
     await button(page, 'Check again').click();
-    await sees(page, `${failing} failed`);
-    await page
-      .getByText(/^Loading/)
-      .first()
-      .waitFor({ state: 'detached' });
-    assert.equal(await allClear.count(), 0);
+    for (const { Summary } of Problems) await sees(page, Summary);
+    assert.equal(await page.getByText('Act on the machine vault.').count(), Problems.length);
+    assert.equal(await page.getByText('The server has no problems.').count(), 0);
+    await checkPage(page, `home-${Problems.length}-problems`);
   }
+  await button(page, 'Open cks-1').click();
+  await page.waitForURL('**/keys/stores/cks-1');
 });
 
 test('the overview shows a user without permissions what is denied, and no numbers', async (t) => {
   const page = await open(t, '/', await createUser('nobody', []));
-  for (const action of [
-    'DescribeClusters',
-    'ListKeysAtRisk',
-    'DescribeKeyBackup',
-    'ListCustodyFindings',
-    'ListEvents',
-  ])
+  for (const action of ['DescribeClusters', 'ListProblems', 'ListCustodyFindings', 'ListEvents'])
     await sees(page, new RegExp(`not authorized to perform: \\w+:${action}`));
   await page.getByRole('definition').getByText('Access denied').nth(2).waitFor();
   assert.doesNotMatch(await page.locator('#content').innerText(), /no problems|First steps|no keys|\b0\b/);

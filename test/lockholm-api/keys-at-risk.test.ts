@@ -72,7 +72,7 @@ test('the many keys of one account do not displace the warning about another acc
     ...kms,
     lastRefusedUse: async () => kms.clock.time,
   });
-  assert.match(warnings[1] ?? '', /:999999999999:/);
+  assert.match(warnings[1]?.detail ?? '', /:999999999999:/);
   assert.equal(accounts, 2);
 });
 

@@ -33,7 +33,7 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
     );
     return { KeyId };
   };
-  const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
+  const status = async () => (await lockholm(['status', '--details', '--data', server.data])).stdout;
   const problemAfterRestart = () =>
     createEraser({ erase: assert.fail }, erasureFailedPath(server.data), () => undefined).problem();
   const first = await importKey();

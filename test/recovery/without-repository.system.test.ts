@@ -57,7 +57,7 @@ test('if only events were lost, the node gives up its lease, serves again and re
   const events = (await run('audit', 'tail', '--json', '--event', 'JournalGap')).stdout.trim().split('\n');
   assert.equal(events.filter((line) => line.includes('"rolledForward":false')).length, 2);
   assert.equal(events.filter((line) => line.includes('arn:aws:iam::000000000000:root')).length, 1);
-  const { stdout } = await run('status');
+  const { stdout } = await run('status', '--details');
   assert.match(stdout, /AuditLogGap \(warning\)/);
   assert.doesNotMatch(stdout, /AuditLogTampered/);
   assert.match((await run('custody', 'report')).stdout, /database has lost events/);
@@ -68,7 +68,9 @@ test('a lost revocation holds the server, also for a new node, until the custodi
   await kms.disableKey({ KeyId });
   await site.failOver(standby);
   await waitFor('the node is in recovery mode', async () =>
-    /is in recovery mode.*lost changes to keys or permissions/.test((await run('status')).stderr),
+    /is in recovery mode.*lost changes to keys or permissions/.test(
+      (await run('status', '--details')).stderr,
+    ),
   );
   await node.stop();
   newcomer = await startInRecoveryMode(join(site.folder, 'newcomer'), site.argsFor(site.url));

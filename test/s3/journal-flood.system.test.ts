@@ -31,7 +31,7 @@ test('floods of unsigned and of refused calls are throttled, and signed reads co
   for (let i = 0; i < 15; i += 1) refused.push((await s3('GET', '/absent/a', { headers })).status);
   assert.deepEqual([...new Set(unsigned), ...new Set(refused)], [200, 503, 404, 503]);
   for (let i = 0; i < 3; i += 1) await s3('DELETE', '/hidden');
-  assert.match(await run('status'), /THROTTLED: refused calls of account/);
+  assert.match(await run('status', '--details'), /THROTTLED: refused calls of account/);
   assert.equal((await s3('GET', '/open/a')).status, 200);
   assert.equal((await s3('GET', '/open/absent')).code, 'NoSuchKey');
   const events = (await run('audit', 'tail', '--json', '-n', '100')).split(headers['user-agent']).length - 1;

@@ -142,7 +142,7 @@ test('without a backup, the scrub reads all objects and names the damaged ones',
   assert.equal((await s3('GET', '/checked/intact')).status, 200);
   const shown = await lockholm(['admin', 'scrub', '--report', '--data', server.data]);
   assert.match(shown.stdout, /checked\/kms\\u000aforged\\u001b$/m);
-  const status = await lockholm(['status', '--data', server.data]);
+  const status = await lockholm(['status', '--details', '--data', server.data]);
   assert.deepEqual([status.code, /DataDamaged.*: 4/.test(status.stdout)], [1, true], status.stdout);
 
   for (const key of ['dsse', 'kms', 'kms%0Aforged%1B']) await s3('DELETE', `/checked/${key}`);

@@ -110,7 +110,7 @@ test('damaging a row does not bring back its earlier state from a backup that la
   assert.notEqual((await call('kms:ListKeys', {}, { credentials })).status, 200);
   assert.deepEqual([await encrypts(disabled), await encrypts(untouched)], [false, true]);
   assert.notEqual((await s3('GET', '/files/overwritten')).status, 200);
-  const status = await lockholm(['status', '--data', data]);
+  const status = await lockholm(['status', '--details', '--data', data]);
   assert.deepEqual([status.code, /DataDamaged.*rows of the server/.test(status.stdout)], [1, true]);
 });
 

@@ -122,7 +122,7 @@ test('a renewal that cannot finish is reported, survives a kill, and renews noth
   renameSync(path('repo'), path('away'));
   await site.operator('RotateSeal');
   await awaitRotation(data, 3);
-  const { stdout } = await lockholm(['status', '--data', data]);
+  const { stdout } = await lockholm(['status', '--details', '--data', data]);
   assert.match(stdout, /^renewal +not complete: .*cannot be backed up/ms);
   await site.server().kill();
   renameSync(path('away'), path('repo'));

@@ -130,7 +130,10 @@ test('two of three share holders unseal a server, which is alive and not ready u
   const isOpenOnDisk = async () =>
     /Stolen server +Yes, permanently/.test(await site.shell(`lockholm custody report ${site.keyId}`));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
-  assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file can still decrypt/);
+  assert.match(
+    await site.shell('lockholm status --details'),
+    /an earlier seal with the slot file can still decrypt/,
+  );
   assert.match(
     await site.shell(`lockholm custody ask "stolen disk" ${site.keyId} --steps || true`),
     /remove everything from the machine that can unseal the server.*mv DATA_FOLDER\/seal\.generation-1 /s,
@@ -162,7 +165,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
     await sendShares(data, 'ana');
     const wrong = await lockholm(['seal', 'unseal', '--data', data], { input: old });
     assert.match(wrong.stderr, /The share of cho is wrong/);
-    const status = await lockholm(['status', '--data', data]);
+    const status = await lockholm(['status', '--details', '--data', data]);
     assert.equal(status.code, 1);
     assert.match(status.stderr, /sealed. It waits for 1 more of ben, cho/);
     assert.match(await site.shell('lockholm seal unseal --identity cho.key'), /The server is unsealed/);

@@ -81,7 +81,7 @@ function thaw(): void {
 
 test('status and metrics show both nodes, and one leader', async () => {
   const { leader, follower } = await roles();
-  const { stdout } = await lockholm(['status', '--data', follower.data]);
+  const { stdout } = await lockholm(['status', '--details', '--data', follower.data]);
   assert.match(stdout, /leader: node-\S+ on \S+, release \d/);
   assert.match(stdout, /running \(this one\): node-/);
   assert.match(await (await admin(leader, '/metrics')).text(), /^lockholm_leader 1$/m);

@@ -110,7 +110,7 @@ test('without the database, calls get 503 and readiness fails, until it is back'
   t.after(() => t.passed || t.diagnostic(a.logged()));
   const admin = (await callOperator(a.data, 'GetStatus', {})).AdminEndpoint;
   const run = (...args: readonly string[]) => lockholm([...args, '--data', a.data]);
-  const { stdout } = await run('status');
+  const { stdout } = await run('status', '--details');
   assert.match(stdout, /^database +postgres:\S+\n.* free of 1\.0 TiB$/m);
   assert(!stdout.includes(POSTGRES_PASSWORD));
   await postgres.stop('immediate');
@@ -127,7 +127,7 @@ test('without the database, calls get 503 and readiness fails, until it is back'
     [503, 200],
   );
   const [status, json, wait] = await Promise.all([
-    run('status'),
+    run('status', '--details'),
     run('status', '--json'),
     run('admin', 'wait', '--timeout', '1'),
   ]);

@@ -23,4 +23,4 @@ aws s3 mb s3://smoke
 echo 'attack at dawn' | aws s3 cp - s3://smoke/plan --sse aws:kms --sse-kms-key-id alias/smoke
 [ "$(aws s3 cp s3://smoke/plan -)" = 'attack at dawn' ]
 if grep --recursive --files-with-matches 'attack at dawn' data; then exit 1; fi
-"$@" status | grep 'Landlock ABI .* cannot read the seal'
+"$@" status --details | grep 'Landlock ABI .* cannot read the seal'

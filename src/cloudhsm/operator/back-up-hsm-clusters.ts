@@ -31,7 +31,7 @@ export const backUpHsmClusters = (clusters: ClusterBackups) =>
       if (shown.length === 0 && wanted !== undefined)
         throw new ServiceError(
           'NotFoundException',
-          `There is no HSM cluster ${wanted}. To see all: lockholm status`,
+          `There is no HSM cluster ${wanted}. To see all: lockholm status --details`,
         );
       call.record.responseElements = { hsmBackupIds: shown.flatMap(({ HsmBackupId: id }) => id ?? []) };
       return { HsmClusters: shown };

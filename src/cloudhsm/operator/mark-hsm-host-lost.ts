@@ -71,7 +71,7 @@ async function findLoss(name: string, parts: Parts) {
   if (machines.length === 0)
     throw new ServiceError(
       'NotFoundException',
-      `No host ${name} that has had HSMs is unreachable. lockholm status shows the address of each HSM.`,
+      `No host ${name} that has had HSMs is unreachable. lockholm status --details shows the address of each HSM.`,
     );
   const isThere = (cluster: ClusterRecord) => (hsm: HsmRecord) =>
     hsm.markedLost === undefined && machines.includes(locationOf(cluster, hsm).machine ?? '');

@@ -248,12 +248,7 @@ export const getStatus = (parts: OperatorParts) =>
         ...(server.node && { Nodes: await describeNodes(server.node) }),
         ...(server.database && { Database: await describeDatabase(server.database) }),
         ...describeProblems(problems),
-        Disks: server
-          .measureDisks()
-          .map(({ id, total, bytes }) => ({ Id: id, Bytes: total, FreeBytes: bytes })),
-        ...(drill?.repository === backup.Repository &&
-          drill && { LastDrill: { Time: isoTime(drill.time), Passed: drill.passed } }),
-        LowDisks: lowDiskIds(server.measureDisks()),
+        ...(await describeStorage(server)),
         Certificates: server
           .certificates()
           .flatMap(({ use, name, validity }) =>
@@ -296,6 +291,18 @@ export const getStatus = (parts: OperatorParts) =>
       };
     },
   });
+
+async function describeStorage(
+  server: ServerFacts,
+): Promise<Pick<Status, 'Disks' | 'LowDisks' | 'LastDrill'>> {
+  const disks = server.measureDisks();
+  const drill = await server.findLastDrill().catch(() => undefined);
+  return {
+    Disks: disks.map(({ id, total, bytes }) => ({ Id: id, Bytes: total, FreeBytes: bytes })),
+    LowDisks: lowDiskIds(disks),
+    ...(drill && { LastDrill: { Time: isoTime(drill.time), Passed: drill.passed } }),
+  };
+}
 
 function describeProblems(all: readonly Problem[]): Pick<Status, 'Problems' | 'Notices'> {
   const { problems = [], notices } = Object.groupBy(all, ({ isNotice }) =>

@@ -51,9 +51,9 @@ export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
     health: databaseWatch.health,
     measureDisks: () => [...databaseWatch.remoteDisks(), ...gauges.flatMap(({ disks }) => disks)],
     refreshDisks,
-    async findFailedDrill() {
+    async findLastDrill() {
       const last = await readLastDrill(settings.data);
-      return last?.passed === false && last.repository === settings.backup ? last.time : undefined;
+      return last?.repository === settings.backup ? last : undefined;
     },
   } satisfies WatchedServer;
   const own = { definition: operatorSubsystem, started: watched };

@@ -76,6 +76,7 @@ async function serverFacts(apiProcess: MonitoredApiProcess, endpoints: Endpoints
     problems: () => apiProcess.monitor.inspect(),
     heartbeat: apiProcess.heartbeat,
     scrapes: apiProcess.scrapes,
+    findLastDrill: apiProcess.findLastDrill,
     certificates: () => apiProcess.trust.entries(),
     measureDisks: apiProcess.measureDisks,
     diskProblem: () => apiProcess.disks.problem ?? s3.disk.problem,

@@ -191,7 +191,7 @@ export interface MonitoredApiProcess extends ServingApiProcess {
   readonly failures: FailedAuthentication;
   readonly measureDisks: WatchedServer['measureDisks'];
   readonly refreshDisks: WatchedServer['refreshDisks'];
-  readonly findFailedDrill: WatchedServer['findFailedDrill'];
+  readonly findLastDrill: WatchedServer['findLastDrill'];
   readonly health: NodeHealth;
   readonly monitor: Monitor;
   /** Present if this node has a heartbeat URL. */

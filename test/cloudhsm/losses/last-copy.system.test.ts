@@ -54,7 +54,7 @@ for (const place of ['the server', 'a tenant’s host'] as const)
     const keys = [await site.createKey(), await site.createKey()];
     await losses['the machine is reverted'](site);
     assert.doesNotMatch(
-      (await site.operate('status')).output,
+      (await site.operate('status --details')).output,
       /HsmKeysMissing|all in its backup/,
       'not checked',
     );
@@ -131,7 +131,7 @@ test('without a backup that has every key, the owner chooses, and a damaged back
   const newer = await site.createKey();
   await makeDamagedBackup(site);
   await losses['the HSMs are deleted'](site);
-  assert.match((await site.operate('status')).output, new RegExp(`${newer.id}\\) are NOT IN`));
+  assert.match((await site.operate('status --details')).output, new RegExp(`${newer.id}\\) are NOT IN`));
   await assert.rejects(createHsm(site), /To choose one: lockholm key-store restore/);
   const refusal = await site.run('lockholm key-store restore vault');
   assert.match(
@@ -160,7 +160,7 @@ test('a key that no backup has fails the check, but does not stop new keys', asy
   const { id } = await site.createKey();
   await losses['the machine is reverted'](site);
   assert.match(await recover(site), new RegExp(`LACK the KMS keys ${id}. No backup has them`));
-  const status = (await site.operate('status')).output;
+  const status = (await site.operate('status --details')).output;
   assert.match(status, new RegExp(`LACK KMS keys \\(1\\): ${id}`));
   assert.doesNotMatch(status, /HsmKeysMissing/);
   await waitFor('the problem', async () => /HsmKeysLost/.test((await site.operate('status --check')).stderr));
@@ -176,7 +176,7 @@ test('HSMs whose folders are deleted while they run are restored, and the server
   await site.awaitHsms(
     'the tamper response',
     ({ State }) => State === 'DEGRADED',
-    () => site.operate('status'),
+    () => site.operate('status --details'),
   );
   await recover(site);
   assert.ok(await site.decrypts(key));
@@ -234,7 +234,7 @@ for (const isReverted of [false, true])
     );
     await assert.rejects(site.createKey(), REFUSED);
 
-    const status = (await site.operate('status')).output;
+    const status = (await site.operate('status --details')).output;
     const { output } = await site.run(printedCommand(status, `key-store restore ${clone}`));
     const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
     assert.notEqual(connect, '', status + output);

@@ -39,7 +39,7 @@ test('another tenant’s locked store is listed, but does not fail the check', a
   assert.equal(await site.decrypts(key), false);
   assert.match((await site.operate('status --check')).stdout, /HsmsLocked \(notice.*\(vault\) of account/);
   await reports({ notices: 'HsmsLocked' });
-  assert.equal((await site.operate('status')).code, 0);
+  assert.equal((await site.operate('status --details')).code, 0);
 });
 
 test('the console learns of the secrets that status reports', async () => {
@@ -95,7 +95,7 @@ test('a zeroized cluster fails the check until its owner disconnects the store',
   await reports({});
   await restart();
   await reports({});
-  assert.doesNotMatch((await site.operate('status')).stdout, /in no backup: .*cluster-/);
+  assert.doesNotMatch((await site.operate('status --details')).stdout, /in no backup: .*cluster-/);
 });
 
 test('a store whose cluster is deleted fails the check until its owner disconnects it', async () => {

@@ -21,7 +21,7 @@ async function start(t: TestContext, place: Place, hasBackup = true): Promise<Si
 
 const reportOf = (site: Site) => site.api.call(own, 'GetHsmImage', { ClusterId: site.clusterId });
 const hsmIdsOf = async (site: Site) => (await site.hsms()).map(({ HsmId = '' }) => HsmId);
-const statusOf = async (site: Site) => (await site.operate('status')).output;
+const statusOf = async (site: Site) => (await site.operate('status --details')).output;
 
 const awaitBackup = (site: Site) =>
   waitFor('the backup', async () => /all in its backup/.test(await statusOf(site)));

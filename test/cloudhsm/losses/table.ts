@@ -87,6 +87,9 @@ export function testLosses(rows: readonly Row[]): void {
       assert.ok(await site.decrypts(await site.createKey()));
       if (!site.hasBackup) await site.backUp();
       await site.succeed('lockholm key-store drill vault');
-      assert.doesNotMatch((await site.operate('status')).output, /Hsm(?:KeysMissing|Tampered|Reverted)|LACK/);
+      assert.doesNotMatch(
+        (await site.operate('status --details')).output,
+        /Hsm(?:KeysMissing|Tampered|Reverted)|LACK/,
+      );
     });
 }

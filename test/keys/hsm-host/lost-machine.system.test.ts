@@ -125,7 +125,7 @@ async function useNewKey(api: ApiClient): Promise<() => Promise<void>> {
 const clusterOf = async (api: ApiClient) =>
   (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters?.[0] ?? {};
 const machinesOf = async (api: ApiClient) => (await api.call(own, 'ListHsmMachines', {})).Machines;
-const status = () => shell('server-home', 'lockholm status --data server || true');
+const status = () => shell('server-home', 'lockholm status --details --data server || true');
 
 let machine: HsmMachine;
 let decrypts: () => Promise<void>;

@@ -109,7 +109,8 @@ async function keepCreating({ hsm }: Zone): Promise<() => Promise<void>> {
   };
 }
 
-const status = async (): Promise<string> => (await lockholm(['status', '--data', server.data])).stdout;
+const status = async (): Promise<string> =>
+  (await lockholm(['status', '--details', '--data', server.data])).stdout;
 
 async function moreKeys(): Promise<void> {
   const wanted = acknowledged.length + 10;

@@ -26,6 +26,22 @@ const firesAt = (kind: string, minute: number, input: Readonly<Record<string, st
   })),
 });
 
+/** A case in which all these problems last for two hours, and only one alert is critical. */
+const pagesOnly = (alert: string, ...kinds: readonly string[]) => ({
+  interval: '1m',
+  input_series: [UP, ...kinds.map((kind) => `lockholm_problem{kind="${kind}"}`)].map((series) => ({
+    series,
+    values: '1x120',
+  })),
+  promql_expr_test: [
+    {
+      expr: 'count by (alertname) (ALERTS{alertstate="firing",severity="critical"})',
+      eval_time: '120m',
+      exp_samples: [{ labels: `{alertname="Lockholm${alert}"}`, value: 1 }],
+    },
+  ],
+});
+
 test('every alert fires after its delay, and not before', async (t) => {
   const tests = [
     ...allProblems.map(({ kind, alert = kind, minutes }) =>
@@ -48,6 +64,16 @@ test('every alert fires after its delay, and not before', async (t) => {
         exp_samples: causes.map((cause) => ({ labels: `{cause="${cause}"}`, value: 1 })),
       })),
     },
+    // One cause pages once.
+    pagesOnly('DiskUnwritable', 'DiskFull', 'AuditLogUnwritable', 'CheckpointFailing', 'BackupFailing'),
+    pagesOnly('BackupFailing', 'BackupFailing', 'BackupContentBehind', 'VolumeBackupStale', 'BackupSlow'),
+    pagesOnly(
+      'KeyHostUnavailable',
+      'KeyHostUnavailable',
+      'EngineUnavailable',
+      'StateUnreadable',
+      'EngineStalled',
+    ),
     firesAt('Down', 2, { [UP]: '1 0x9' }),
     firesAt('Down', 2, { [UP]: '1 stale' }),
     firesAt('Restarting', 3, { lockholm_start_time_seconds: '0+60x9' }),

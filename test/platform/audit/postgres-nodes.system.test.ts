@@ -111,14 +111,14 @@ test('each acknowledged call is in the log exactly once, although connections br
     acknowledged.filter((id) => counts.get(id)?.length !== 1),
     [],
   );
-  assert.doesNotMatch(await onB('status'), /forged/);
+  assert.doesNotMatch(await onB('status', '--details'), /forged/);
 });
 
 test('the journal stays readable after a rotation of the seal', async () => {
   const before = await collect(readJournal(b.data));
   await onB('seal', 'rotate', '--yes');
   assert.deepEqual((await collect(readJournal(b.data))).slice(0, before.length), before);
-  assert.doesNotMatch(await onB('status'), /forged/);
+  assert.doesNotMatch(await onB('status', '--details'), /forged/);
 });
 
 test('status reports a forged batch', async () => {

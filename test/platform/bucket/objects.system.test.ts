@@ -68,7 +68,7 @@ const kms = (name: string, input: object) =>
     headers: { 'Content-Type': 'application/x-amz-json-1.1', 'X-Amz-Target': `TrentService.${name}` },
     body: JSON.stringify(input),
   });
-const status = async (folder = data) => (await lockholm(['status', '--data', folder])).stdout;
+const status = async (folder = data) => (await lockholm(['status', '--details', '--data', folder])).stdout;
 const contentKeys = async () => new Set(await Array.fromAsync(upstream.list('content/'), ({ key }) => key));
 const bodyOf = (size: number) => Buffer.alloc(size, `${PLAINTEXT}${randomBytes(5).toString('hex')}`);
 mkdirSync(join(cwd, 'files'));

@@ -21,8 +21,8 @@ export async function assertDigestFallback(server: TestServer, reason: RegExp): 
   for (const signed of [{ Message }, digest])
     assert.ok((await kms.send(new VerifyCommand({ ...key, ...signed, Signature }))).SignatureValid);
   kms.destroy();
-  for (const command of ['status', 'doctor']) {
-    const { stdout } = await lockholm([command, '--data', server.data]);
+  for (const command of [['status', '--details'], ['doctor']]) {
+    const { stdout } = await lockholm([...command, '--data', server.data]);
     assert.match(
       stdout.replaceAll(/\s+/g, ' '),
       RegExp(`The engine signs digests in JavaScript[^.]*${reason.source}`),

@@ -60,7 +60,7 @@ describe('a server with a long data path, and its seal in another folder', { ski
     writeSettings();
     server = await startProcess({ data: path('d'.repeat(120)), args: ['--config', path('lockholm.yaml')] });
     assert.match(
-      await run(server, 'status'),
+      await run(server, 'status', '--details'),
       /sandbox +Landlock ABI \d+: the API process cannot read the seal/,
     );
   });
@@ -118,7 +118,7 @@ test('status and doctor say that a seal in the data folder can be read', { skip 
   const server = await startProcess();
   t.after(() => server.stop());
   assert.match(
-    await run(server, 'status'),
+    await run(server, 'status', '--details'),
     /sandbox +Landlock ABI \d+: the API process can READ \S+\/data\/seal/,
   );
   const examined = await run(server, 'doctor');
@@ -133,12 +133,12 @@ for (const LANDLOCK_CALLS of ['fail', 'kill'])
     const NODE_OPTIONS = `--import ${import.meta.resolve('./forbid-landlock.ts')}`;
     const server = await startProcess({ env: { NODE_OPTIONS, LANDLOCK_CALLS } });
     t.after(() => server.stop());
-    assert.match(await run(server, 'status'), /sandbox +NONE: this system offers no Landlock/);
+    assert.match(await run(server, 'status', '--details'), /sandbox +NONE: this system offers no Landlock/);
     assert.match(server.logged(), /the API process has no sandbox/);
     await assertDigestFallback(server, /could not be started in a Landlock sandbox/);
     const user = new HsmUser(server);
     t.after(() => user.close());
     const { hsm } = await user.withCsr();
-    for (const command of ['status', 'doctor'])
-      assert.match(await run(server, command), RegExp(`The HSM ${hsm} signs digests in JavaScript`));
+    for (const command of [['status', '--details'], ['doctor']])
+      assert.match(await run(server, ...command), RegExp(`The HSM ${hsm} signs digests in JavaScript`));
   });

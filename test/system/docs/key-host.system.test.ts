@@ -245,7 +245,10 @@ describe('a new server with a key host', () => {
     assert.match(output, /^ {2}lockholm backup drill\n.*The drill passed/ms);
     await encryptSecret();
     assert.deepEqual(sealsOnServer(), []);
-    assert.match(await server.expect(0, 'lockholm status'), /^key host +127\.0\.0\.1:\d+, connected$/m);
+    assert.match(
+      await server.expect(0, 'lockholm status --details'),
+      /^key host +127\.0\.0\.1:\d+, connected$/m,
+    );
     assert.match(await metrics(), /lockholm_key_hosts\{state="available"\} 1/);
     assert.equal(await server.problems(), '');
     assert.equal(await keyHost.problems(), '');
@@ -274,7 +277,9 @@ describe('a new server with a key host', () => {
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
     // The server learns the reason for the closed connection when it next tries to connect.
     const refused = /KeyHostUnavailable \(unready\): the key host has another/;
-    await waitFor('the refusal', async () => refused.test(await server.expect(1, 'lockholm status')));
+    await waitFor('the refusal', async () =>
+      refused.test(await server.expect(1, 'lockholm status --details')),
+    );
     assert.match(
       await server.expect(0, 'lockholm seal show'),
       /has another pre-shared key: run `lockholm machine code`/,

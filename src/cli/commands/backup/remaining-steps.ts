@@ -167,6 +167,6 @@ async function offSiteSteps({ Facts, Backup: { Repository } }: Status): Promise<
 
 const declarationsStep = (data: string): ManualStep =>
   manualStep(
-    'The backup may lack later declarations, so no custody answer is "No". lockholm status lists the declared facts. Repeat any that are missing, and then confirm them:',
+    'The backup may lack later declarations, so no custody answer is "No". lockholm status --details lists the declared facts. Repeat any that are missing, and then confirm them:',
     commandLine({ data }, 'custody', 'declare', '--confirm'),
   );

@@ -191,7 +191,7 @@ async function confirmFacts(data: string, options: Options): Promise<void> {
     );
   await callOperator(data, 'ConfirmDeclarations', {});
   if (options.json) printJson({});
-  else print('Custody reports now rely on the declared facts, which lockholm status lists.');
+  else print('Custody reports now rely on the declared facts, which lockholm status --details lists.');
 }
 
 /** Writes the answers to the configuration file as facts, and applies them to the server if it is running. */
