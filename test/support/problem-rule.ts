@@ -1,6 +1,8 @@
-/** Checks that `status --check`, `doctor` and the metric behind the alerts report the same problems. */
+/** Checks that `status --check`, `doctor`, the metric behind the alerts and the API report the same problems. */
+
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
+import type { ListProblemsResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import type { NamedFinding } from '../../src/cli/doctor/diagnose.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { waitFor } from './polling.ts';
@@ -10,6 +12,13 @@ import type { Followed } from './printed-commands.ts';
 interface Reported {
   readonly problems: readonly string[];
   readonly notices: readonly string[];
+}
+
+interface Reporting {
+  /** Runs an operator's command on the server. */
+  operate(words: string): Promise<Followed>;
+  /** Runs a command through the API, as an administrator of the operator's account. */
+  administer(words: string): Promise<Followed>;
 }
 
 /** The problems that `doctor` reports under a check other than `server`, with those checks. */
@@ -23,14 +32,14 @@ const OWN_CHECKS: Readonly<Record<string, readonly string[]>> = {
 const distinct = (names: readonly string[]): readonly string[] => [...new Set(names)].sort();
 
 /**
- * Waits until the server reports what `isExpected` accepts, and all three sources agree on it. The result
- * omits `DiskLow`, which depends on the test's machine. `operate` runs an operator's command on a server that
- * has an admin port.
+ * Waits until the server reports what `isExpected` accepts, and all sources agree on it. The result omits
+ * `DiskLow`, which depends on the test's machine. The server needs an admin port.
  */
 export async function awaitReported(
-  operate: (words: string) => Promise<Followed>,
+  server: Reporting,
   isExpected: (reported: Reported) => boolean,
 ): Promise<Reported> {
+  const operate = (words: string) => server.operate(words);
   let seen: unknown;
   const poll = async () => {
     const check = await operate('status --check --json');
@@ -44,12 +53,24 @@ export async function awaitReported(
     seen = { Problems, Notices };
     if (!isExpected(reported)) return undefined;
     const [alerts, doctor] = [await readAlerts(AdminEndpoint), await readDoctor(operate, kinds)];
-    seen = { Problems, alerts, doctor };
     // The server cannot see the recovery folder.
     const ofServer = kinds.filter((kind) => kind !== 'RecoveryFolderOutdated');
-    return isDeepStrictEqual([alerts, doctor], [ofServer, kinds]) && reported;
+    const isServing = Problems.every(({ Level }) => Level !== 'unready');
+    const remote = isServing ? await readRemote(server) : ofServer;
+    seen = { Problems, alerts, doctor, remote };
+    return isDeepStrictEqual([alerts, doctor, remote], [ofServer, kinds, ofServer]) && reported;
   };
-  return waitFor('the expected problems, in status, doctor and the alerts', poll, { describe: () => seen });
+  return waitFor('the expected problems, in status, doctor, the alerts and the API', poll, {
+    describe: () => seen,
+  });
+}
+
+/** `status --json` prints the response of ListProblems, which the console's home page shows. */
+async function readRemote(server: Reporting): Promise<readonly string[]> {
+  const { stdout, output } = await server.administer('status --json');
+  if (stdout === '') return [output];
+  const { Problems }: ListProblemsResponse = JSON.parse(stdout);
+  return distinct(Problems.flatMap(({ Kind, IsNotice }) => (IsNotice ? [] : Kind)));
 }
 
 async function readAlerts(endpoint: string | undefined): Promise<readonly string[]> {

@@ -9,7 +9,7 @@ import assert from 'node:assert/strict';
 import { globSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { follow, printedCommand } from '../../support/printed-commands.ts';
+import { follow, printedCommand, runPrinted } from '../../support/printed-commands.ts';
 import { awaitReported } from '../../support/problem-rule.ts';
 import { buildSite, copyFiles } from './site.ts';
 
@@ -43,11 +43,20 @@ export async function refusal(): Promise<string> {
   return message;
 }
 
+const reporting = {
+  operate: site.run,
+  administer: (words: string) =>
+    runPrinted(`lockholm ${words} --profile default`, {
+      cwd: site.cwd,
+      env: { AWS_SHARED_CREDENTIALS_FILE: 'safe/credentials', AWS_CA_BUNDLE: 'server/data/tls/ca.pem' },
+    }),
+};
+
 /** Waits until `status --check`, `doctor` and the alerts all report this problem. */
-export const reports = (kind: string) => awaitReported(site.run, ({ problems }) => problems.includes(kind));
+export const reports = (kind: string) => awaitReported(reporting, ({ problems }) => problems.includes(kind));
 /** Waits until they all report no problem, except that `recover` has kept the data that it replaced. */
 export const reportsNothing = () =>
-  awaitReported(site.run, ({ problems }) => problems.every((kind) => kind === 'ReplacedDataKept'));
+  awaitReported(reporting, ({ problems }) => problems.every((kind) => kind === 'ReplacedDataKept'));
 
 export const starts = async (): Promise<void> => assert.equal(await site.start(), undefined);
 

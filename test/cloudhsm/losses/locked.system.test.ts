@@ -23,7 +23,7 @@ const key = await site.createKey();
 /** Waits for exactly these problems and notices. */
 function reports(expected: { problems?: string; notices?: string }) {
   return awaitReported(
-    (words) => site.operate(words),
+    site,
     ({ problems, notices }) =>
       problems.join() === (expected.problems ?? '') && notices.join() === (expected.notices ?? ''),
   );
@@ -103,8 +103,7 @@ test('a store whose cluster is deleted fails the check until its owner disconnec
   await losses['the HSMs are deleted'](site);
   await waitFor('the deletion of the HSMs', async () => (await site.hsms()).length === 0);
   await site.api.call(cloudhsm, 'DeleteCluster', { ClusterId: site.clusterId });
-  const operate = (words: string) => site.operate(words);
-  await awaitReported(operate, ({ problems }) => problems.includes('KeyStoreUnavailable'));
+  await awaitReported(site, ({ problems }) => problems.includes('KeyStoreUnavailable'));
   const { CustomKeyStoreId = '' } = await site.store();
   await site.api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
   await reports({});

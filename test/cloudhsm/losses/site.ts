@@ -141,6 +141,11 @@ export class Site {
     return this.run(`lockholm ${words} --data server`);
   }
 
+  administer(words: string): Promise<Followed> {
+    const files = 'AWS_SHARED_CREDENTIALS_FILE=server/credentials AWS_CONFIG_FILE=server/config';
+    return this.run(`export ${files}; lockholm ${words} --profile default`);
+  }
+
   async startServer(): Promise<void> {
     const hsmPort = this.#hsmPort;
     // The server has its own copy of the host's key, which a loss of the host does not affect.

@@ -73,11 +73,9 @@ test('an administrator sees the list of status, with the machine, and only with 
 });
 
 test('a tenant sees only its own problems, and the administrator only their number', async () => {
-  const { AccountId, AccessKeyId, SecretAccessKey } = await site.operator<Record<string, string>>(
-    'CreateAccount',
-    { Name: 'tenant' },
-  );
-  const credentials = { accessKeyId: AccessKeyId ?? '', secretAccessKey: SecretAccessKey ?? '' };
+  const { AccountId, AccessKey } = await callOperator(data, 'CreateAccount', { Name: 'tenant' });
+  const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = AccessKey ?? assert.fail();
+  const credentials = { accessKeyId, secretAccessKey };
   const kms = (name: string, input = {}) => call(`kms:${name}`, input, { credentials });
   const { KeyId } = JSON.parse(succeeded(await kms('CreateKey'))).KeyMetadata;
   succeeded(await kms('ScheduleKeyDeletion', { KeyId }));

@@ -46,7 +46,7 @@ const auditDocument = {
 const rows: readonly PolicyEntry[] = [
   ...(data as unknown as readonly PolicyEntry[]),
   // A release that adds actions raises the version, and sets the second date.
-  [AUDIT_POLICY_NAME, '/', 'v2', '2027-01-03T00:00:00Z', '2027-01-05T00:00:00Z', auditDocument],
+  [AUDIT_POLICY_NAME, '/', 'v3', '2027-01-03T00:00:00Z', '2027-01-09T00:00:00Z', auditDocument],
 ];
 
 /** Keyed by ARN. */
