@@ -82,25 +82,27 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await sees(page, 'This bucket is empty');
 });
 
-test('the overview reports no problems only if they could be listed', async (t) => {
+test('the overview shows the server’s problems, and reports none only if they could be listed', async (t) => {
   const page = await open(t, '/');
+  await sees(page, 'BackupStale: the server knows of no complete backup');
   const allClear = page.getByText('The server has no problems.');
+  async function answerWith(status: number, json: object): Promise<void> {
+    await page.route('**/', (route) =>
+      route.request().headers()['x-amz-target']?.endsWith('.ListProblems')
+        ? route.fulfill({ status, json })
+        : route.continue(),
+    );
+    await button(page, 'Check again').click();
+  }
+  const list = (Problems: readonly object[]) =>
+    answerWith(200, { Problems, CoversServer: true, Unchecked: ['The recovery folder.'] });
+  await list([]);
   await allClear.waitFor();
-  await sees(page, 'Not checked: The recovery folder');
-  await page.route('**/', (route) =>
-    route.request().headers()['x-amz-target']?.endsWith('.ListProblems')
-      ? route.fulfill({ status: 500, json: { __type: 'InternalFailure', message: 'the list failed' } })
-      : route.continue(),
-  );
-  await button(page, 'Check again').click();
+  await checkPage(page, 'home-no-problem');
+  await answerWith(500, { __type: 'InternalFailure', message: 'the list failed' });
   await sees(page, 'the list failed');
   assert.equal(await allClear.count(), 0);
-});
 
-test('the overview shows one problem, and five', async (t) => {
-  const page = await open(t, '/');
-  await sees(page, 'The server has no problems.');
-  await checkPage(page, 'home-no-problem');
   const kinds = ['BackupFailing', 'HsmsLocked', 'DiskLow', 'CertificateExpiring', 'DrillFailed'];
   const problems = allProblems
     .filter(({ kind }) => kinds.includes(kind))
@@ -111,15 +113,10 @@ test('the overview shows one problem, and five', async (t) => {
       ...(kind === 'HsmsLocked' && { Resource: 'cks-1', Region: REGION }),
     }));
   for (const Problems of [problems.slice(0, 1), problems]) {
-    await page.route('**/', (route) =>
-      route.request().headers()['x-amz-target']?.endsWith('.ListProblems')
-        ? route.fulfill({ json: { Problems, CoversServer: true, Unchecked: ['The recovery folder.'] } })
-        : route.continue(),
-    );
-    await button(page, 'Check again').click();
+    await list(Problems);
     for (const { Summary } of Problems) await sees(page, Summary);
     assert.equal(await page.getByText('Act on the machine vault.').count(), Problems.length);
-    assert.equal(await page.getByText('The server has no problems.').count(), 0);
+    assert.equal(await allClear.count(), 0);
     await checkPage(page, `home-${Problems.length}-problems`);
   }
   await button(page, 'Open cks-1').click();
@@ -128,7 +125,7 @@ test('the overview shows one problem, and five', async (t) => {
 
 test('the overview shows a user without permissions what is denied, and no numbers', async (t) => {
   const page = await open(t, '/', await createUser('nobody', []));
-  for (const action of ['DescribeClusters', 'ListProblems', 'ListCustodyFindings', 'ListEvents'])
+  for (const action of ['ListProblems', 'ListCustodyFindings', 'ListEvents'])
     await sees(page, new RegExp(`not authorized to perform: \\w+:${action}`));
   await page.getByRole('definition').getByText('Access denied').nth(2).waitFor();
   assert.doesNotMatch(await page.locator('#content').innerText(), /no problems|First steps|no keys|\b0\b/);

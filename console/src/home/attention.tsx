@@ -54,19 +54,20 @@ function Problems({ listed: { Problems: problems, Unchecked, CoversServer }, isC
         ),
       )}
       <Box color="text-body-secondary" fontSize="body-s">
-        <Prose>{`Not checked: ${Unchecked.join(' ')}`}</Prose>
+        <Advice text={`Not checked: ${Unchecked.join(' ')}`} />
       </Box>
     </SpaceBetween>
   );
 }
 
 function ProblemAlert({ problem }: { readonly problem: ListedProblem }) {
-  const { Kind, Level, Summary, Detail, Advice, Count, IsNotice, Machine, Resource, Region } = problem;
+  const { Kind, Level, Summary, Detail, Count, IsNotice, Machine, Resource, Region } = problem;
+  const machine = Machine === undefined ? '' : ` Act on the machine ${Machine}.`;
   const type = Level === 'warning' ? 'warning' : 'error';
   return (
     <Alert
       type={IsNotice ? 'info' : type}
-      header={<Prose>{Summary}</Prose>}
+      header={<Advice text={Summary} />}
       action={Resource && Region && <OpenButton id={Resource} region={Region} />}
     >
       <SpaceBetween size="xs">
@@ -74,16 +75,19 @@ function ProblemAlert({ problem }: { readonly problem: ListedProblem }) {
           <Prose>{`${Kind}: ${Detail ?? `${counted(Count, 'finding', 'findings')}, which may concern other tenants`}`}</Prose>
         </div>
         <div>
-          <Prose>
-            {IsNotice
-              ? 'This needs no action from you.'
-              : `${Advice}${Machine === undefined ? '' : ` Act on the machine ${Machine}.`}`}
-          </Prose>
+          <Advice text={IsNotice ? 'This needs no action from you.' : `${problem.Advice}${machine}`} />
         </div>
       </SpaceBetween>
     </Alert>
   );
 }
+
+/** Shows one of the server's own texts, in which backticks enclose commands and settings. */
+const Advice = ({ text }: { readonly text: string }) =>
+  text.split('`').map((part, position) => {
+    const key = `${position} ${part}`;
+    return position % 2 === 1 ? <code key={key}>{part}</code> : <Prose key={key}>{part}</Prose>;
+  });
 
 /** Opens the page of a key store or a cluster, which has the cause of its problem, and the command to fix it. */
 function OpenButton({ id, region }: { readonly id: string; readonly region: string }) {
