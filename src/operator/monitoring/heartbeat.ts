@@ -8,8 +8,8 @@
 import { messageOf } from '@lockholm/base/errors';
 import type { Proxies } from '@lockholm/base/net/proxy';
 import { repeat } from '@lockholm/base/scheduling/repeat';
+import type { Problem } from '@lockholm/platform/service/problems';
 import { readHeartbeatUrl, sendHeartbeat } from './heartbeat-url.ts';
-import type { Problem } from './monitor.ts';
 
 const MINUTE_MS = 60_000;
 
