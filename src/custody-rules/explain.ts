@@ -45,12 +45,20 @@ export function explain(
   from: 'now' | 'nextStart' = 'now',
 ): readonly Path[] {
   const { clauses, ways } = evaluation[from];
+  // A government can also order every party without a jurisdiction, but that is only an assumption. So a
+  // proof is preferred in which it needs none of them.
+  const declared = new Set(evaluation.world.each('jurisdiction').map(({ party }) => party));
+  const subjects = actor.kind === 'authority' ? actor.parties.filter((party) => declared.has(party)) : [];
+  const byDeclared = (helpers: readonly string[], brings: Path['brings']): Step | undefined =>
+    subjects.length > 0 && helpers.length === 0 && brings !== 'nothing'
+      ? prove(clauses, subjects)(goal(question))
+      : undefined;
   return partiesNeededBy(evaluation, ways, actor, question).map(({ others, brings, place }) => {
     const helpers = membersOf(evaluation, others, actor);
     const people = brings === 'nothing' ? helpers : [...actor.parties, ...helpers];
     const proofs = prove(clauses, people);
     const opened = place === undefined ? undefined : proofs(opening(place, goal(question)));
-    const step = opened ?? proofs(goal(question));
+    const step = opened ?? byDeclared(helpers, brings) ?? proofs(goal(question));
     if (step === undefined) throw new Error(`no path to ${goal(question)} for ${people.join(', ')}`);
     return { others: helpers, brings, step };
   });

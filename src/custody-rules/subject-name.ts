@@ -23,3 +23,18 @@ export const isStoredAt = (arn: string, path: string): boolean =>
 export class SubjectError extends Error {
   override readonly name = 'SubjectError';
 }
+
+/**
+ * Adds the Region to each label that several of an account's subjects have, such as an alias that exists in
+ * two Regions. `Name` is the ARN of such a subject.
+ */
+export function distinctLabels<Subject extends { readonly Name: string; readonly Label: string }>(
+  subjects: readonly Subject[],
+): readonly Subject[] {
+  const uses = Map.groupBy(subjects, ({ Label }) => Label);
+  return subjects.map((subject) => {
+    const { Name, Label } = subject;
+    const region = Name.startsWith('arn:') && Name.split(':')[3];
+    return region && uses.get(Label)?.length !== 1 ? { ...subject, Label: `${Label} (${region})` } : subject;
+  });
+}

@@ -8,7 +8,9 @@
  * outcome of every request in the set, because `decide` is monotone: more Allows and fewer Denies never
  * remove access.
  */
+
 import type { ConditionValues } from '@lockholm/base/aws/call';
+import { statementName } from '@lockholm/base/aws/statement-name';
 import { BudgetExceeded, StepBudget } from '@lockholm/base/scheduling/step-budget';
 import {
   type AccessRequest,
@@ -184,7 +186,8 @@ class OpenTestResolver {
         const open = this.#openTests(statement);
         if (open === undefined) return false;
         const isDeny = source.effect === 'Deny';
-        const shown = isDeny && !namesAll ? [`statement ${source.id} applies to the caller`, ...open] : open;
+        const shown =
+          isDeny && !namesAll ? [`${statementName(statement)} applies to the caller`, ...open] : open;
         if (shown.length > 0) this.conditions.add(`${isDeny ? 'unless' : 'if'} ${shown.join(' and ')}`);
         return holds || open.length === 0;
       },

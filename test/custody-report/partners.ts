@@ -36,10 +36,11 @@ const declarations = (outsiders: readonly string[]) =>
 
 export type Partners = Awaited<ReturnType<typeof startPartners>>;
 
-export async function startPartners() {
+/** `unmatched` are declared names that belong to no account, and so get the answer "Not known". */
+export async function startPartners(unmatched: readonly string[] = ['misspelled']) {
   const issuer = await startOidcIssuer();
   const provider = `${new URL(issuer.url).host}/honest`;
-  const server = await startRunning(declarations(['partner', provider, 'misspelled']), () => [
+  const server = await startRunning(declarations(['partner', provider, ...unmatched]), () => [
     `--web-identity-issuers=${issuer.url}/honest`,
   ]);
   const call = anyCaller(server);

@@ -88,7 +88,7 @@ test('the advice removes no statement that also allows the key’s account, and 
   const { arn } = await firm.key({ Policy: policyOf(allow('kms:*', '*', { Principal })) });
   const { After, Next, Steps } = await firm.ask('user/ivy', arn);
   assert.deepEqual([After, /remove-statement/.test(Steps.join())], [undefined, false]);
-  assert.match(Next, /out of statement 0 of the key policy/);
+  assert.match(Next, /out of the 1st statement of the key policy: \{.*:user\/ivy"/);
 });
 
 test('a user who leaves a group loses its Deny too, and the advice allows for that', async () => {

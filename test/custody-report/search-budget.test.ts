@@ -67,7 +67,6 @@ test('if an account’s search budget is spent, access counts as possible, but o
     assert.ok(forwards && backwards);
     let steps = 0;
     const stopped = await reach.whoCan([key], {
-      ownerOf: async () => undefined,
       shouldStop: () => ++steps > 20,
     });
     assert.ok(stopped.size > 0 && stopped.size < (await reach.whoCan([key])).size);

@@ -165,6 +165,33 @@ test('only grants that are in force for other accounts are permissions to confir
   );
 });
 
+test('a deleted principal is no permission to confirm, unlike a user of another account', async () => {
+  await overwriteRow(rows, 'iam', 'AIDALIVE0000000000000', {
+    account: OTHER_ACCOUNT,
+    name: 'live',
+    path: '/',
+  });
+  for (const [name, AWS] of Object.entries({
+    left: 'AIDAGONE0000000000000',
+    stayed: ['AIDAGONE0000000000000', 'AIDALIVE0000000000000'],
+  })) {
+    const trust = policyOf({ Effect: 'Allow', Principal: { AWS }, Action: 'sts:AssumeRole' });
+    await overwriteRow(rows, 'iam', `AROA${name.toUpperCase()}`, {
+      account: ACCOUNT,
+      name,
+      path: '/',
+      trust,
+    });
+  }
+  const listed = (await findExternalPermissions(rows, ACCOUNT)).filter(({ Name }) =>
+    /left|stayed/.test(Name),
+  );
+  assert.deepEqual(
+    listed.map(({ Name, admits }) => [Name.split('/')[1], admits]),
+    [['stayed', ['AIDALIVE0000000000000']]],
+  );
+});
+
 test('neither a Deny nor the provider of another account is a right to confirm', async () => {
   const before = await findExternalPermissions(rows, ACCOUNT);
   const trust = policyOf({ Effect: 'Deny', Principal: '*', Action: 'sts:AssumeRole' });

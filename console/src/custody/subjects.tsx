@@ -14,6 +14,7 @@ import { useMemo, useState } from 'react';
 import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
 import { labeledAssumptions } from '../../../src/custody-rules/assumption-list.ts';
 import { groupByAnswers } from '../../../src/custody-rules/levels.ts';
+import { distinctLabels } from '../../../src/custody-rules/subject-name.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { Link, LinkButton } from '../components/link.tsx';
@@ -53,7 +54,7 @@ function assumptionsOf(subjects: readonly CustodySubject[], caveats: readonly st
 /** Joins the pages of the account's resources (*subjects*) and findings. */
 export function useAccount(pages: List<ListCustodyFindingsResponse>) {
   return useMemo(() => {
-    const subjects = pages.items.flatMap(({ Subjects }) => Subjects);
+    const subjects = distinctLabels(pages.items.flatMap(({ Subjects }) => Subjects));
     const readers = new Map(subjects.flatMap(({ Readers }) => Readers).map((each) => [each.Actor, each]));
     const rank = ({ Group }: Reader) => partyGroupValues.indexOf(Group);
     return {

@@ -69,10 +69,13 @@ export function reasonsOf({
   ];
 }
 
+/** An explanation does not record whether a number is a Sid or a position. */
+const idText = (id: string): string => (/^\d+$/.test(id) ? `${id} (its Sid, or its position from 0)` : id);
+
 const nameOf = ({ kind, policy, statement }: DecidingStatement): string =>
   kind === 'grant'
     ? '  a grant of the key'
-    : `  statement ${statement} of ${policy === undefined ? "the resource's policy" : `the policy ${policy}`}`;
+    : `  statement ${idText(statement)} of ${policy === undefined ? "the resource's policy" : `the policy ${policy}`}`;
 
 const detailsOf = (statement: DecidingStatement): readonly string[] => [
   '',

@@ -2,6 +2,7 @@
 
 // These find the principals that can perform an action, and the caller that a name refers to.
 
+export { principalLookups } from '../sources/index.ts';
 export { type Attachment, listAttachments } from './callers/attachments.ts';
 export { findNamedCaller } from './callers/named-caller.ts';
 export type { NamedCaller } from './shared/question.ts';
@@ -17,7 +18,7 @@ export {
   type RemovedPermits,
   UNKNOWN_ACCESS_KEY,
 } from './callers/access-path.ts';
-export { Reach, type TenantSearch } from './callers/reach.ts';
+export { Reach } from './callers/reach.ts';
 
 // Evaluation of one principal against one resource (a "gate"), to preview a change of key.
 

@@ -36,7 +36,7 @@ import {
 import { gatesOfKey } from './callers/key-gates.ts';
 import { findKeyPermissions } from './callers/key-permissions.ts';
 import { type Path, rankOf } from './callers/path-order.ts';
-import { Reach, type TenantSearch } from './callers/reach.ts';
+import { Reach } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { Disks } from './shared/disks.ts';
 import type { FoundSubject } from './shared/found-subject.ts';
@@ -58,12 +58,11 @@ const actionNames: ReadonlyMap<string, string> = new Map(
  * Returns who can perform `Action` on `Subject`. The action's service determines whether the subject is a
  * key, a bucket or a disk. Rejects with NotFoundException if it does not exist, and with ValidationException
  * if the action does not.
- * @param ownerOf MUST be given if `sources` are a tenant's. The answer is then limited in time and size.
+ * A tenant's answer is limited in time and size.
  */
 export async function whoCan(
   sources: Sources,
   { Action, Subject }: ListAccessRequest,
-  ownerOf?: TenantSearch['ownerOf'],
 ): Promise<ListAccessResponse> {
   const action = actionNames.get(Action.toLowerCase());
   // Only wildcards would match a misspelled action, so its list would understate access.
@@ -79,10 +78,10 @@ export async function whoCan(
     return isStopped;
   };
   const gates = [{ ...gate, keyPermissions: indirect.keyPermissions }, ...indirect.gates];
-  const found = await reach.whoCan(gates, ownerOf && { ownerOf, shouldStop });
+  const found = await reach.whoCan(gates, sources.viewer && { shouldStop });
   const paths = [...new Map([...indirect.paths, ...found])].sort(([, a], [, b]) => rankOf(a) - rankOf(b));
   const entries = paths.map(([principal, path]) => entryOf(principal, path, action, gate));
-  const Access = ownerOf ? withinLimit(entries, gate.account) : entries;
+  const Access = sources.viewer ? withinLimit(entries, gate.account) : entries;
   const unexamined = new Set(paths.flatMap(([, path]) => path.flatMap((step) => step.unexamined ?? [])));
   const WaitingKeys = gate.waiting?.map(({ id = '', arn, canResume }) => ({
     Principal: arn,

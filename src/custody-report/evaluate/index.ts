@@ -21,6 +21,6 @@ export { theftReport } from './theft/report.ts';
 // The effect of another encryption option, or of another key.
 
 export { evaluateOptions } from './ask/compare.ts';
-export { previewRekey, type ShowPolicy } from './rekey/preview.ts';
+export { previewRekey } from './rekey/preview.ts';
 export { optionNames } from './simulate/encryption-option-text.ts';
 export { optionNamed } from './simulate/encryption-options.ts';

@@ -5,6 +5,7 @@
 export { encryptedTypes } from './encrypted-types.ts';
 export { hostsWithRootKey, hsmHostUser, machineTraits, namesOfMachines } from './machines/kinds.ts';
 export { hostsOf, registerOf } from './machines/register.ts';
+export { type Principals, principalLookups } from './records/principals.ts';
 export {
   backupExists,
   type Credentials,

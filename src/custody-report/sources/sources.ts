@@ -25,6 +25,7 @@ import type { FileSecret } from '@lockholm/settings/path-facts';
 import type { HsmFacts } from './hsms/hsm-facts.ts';
 import type { Declared, DeclaredSince, SuppliedIssuer } from './records/declarations.ts';
 import type { KeyHosts } from './records/key-hosts.ts';
+import type { Principals } from './records/principals.ts';
 
 /** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {
@@ -190,6 +191,8 @@ export interface Sources {
   readonly rows: Rows;
   /** The tenant who asks. If set, the sources contain no data of other accounts. Absent for the operator. */
   readonly viewer?: AccountId;
+  /** MUST be set with `viewer`, whose `rows` lack other accounts' principals. Read it with `principalLookups`. */
+  readonly principals?: Principals;
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
   /** Whether other servers share the database, each with its own clock. */

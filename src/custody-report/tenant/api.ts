@@ -8,15 +8,9 @@ import type { AccountId } from '@lockholm/base/ids';
 import type { CustodyApi } from '@lockholm/lockholm-api';
 import { getRules } from '@lockholm/platform/service/custodians/rules';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
-import { type TenantSearch, whoCan } from '../collect/access.ts';
+import { whoCan } from '../collect/access.ts';
 import { listKeyDependents } from '../collect/subjects.ts';
-import {
-  optionNamed,
-  optionNames,
-  previewRekey,
-  type ReporterParts,
-  type ShowPolicy,
-} from '../evaluate/index.ts';
+import { optionNamed, optionNames, previewRekey, type ReporterParts } from '../evaluate/index.ts';
 import { type SubjectReport, toReader } from '../evaluate/results.ts';
 import {
   assumptionNotes,
@@ -28,22 +22,14 @@ import {
 } from '../present/index.ts';
 import { Reporter } from '../reporter/reporter.ts';
 
-/**
- * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the
- * unique IDs in a stored policy with ARNs, and `ownerOf` finds the account of such an ID.
- */
-export function tenantApi(
-  sources: ReporterParts,
-  account: AccountId,
-  show: ShowPolicy,
-  ownerOf: TenantSearch['ownerOf'],
-): CustodyApi {
+/** Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. */
+export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
   const reporter = new Reporter(sources);
   return {
     ...custodyApi(sources, reporter),
-    ListAccess: (input) => whoCan(sources, input, ownerOf).catch(refuseUnknown),
+    ListAccess: (input) => whoCan(sources, input).catch(refuseUnknown),
     ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
-    PreviewRekey: (input) => previewRekey(sources, show, input).catch(refuseUnknown),
+    PreviewRekey: (input) => previewRekey(sources, input).catch(refuseUnknown),
 
     async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
       const asked = (Stopped ? reporter.whenStopped() : reporter).simulating(WhatIf);

@@ -5,12 +5,10 @@
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { ServiceError } from '@lockholm/base/errors';
-import { accountInArn, assertDefined, parseAccountId } from '@lockholm/base/ids';
+import { assertDefined } from '@lockholm/base/ids';
 import { asParty, currentParty } from '@lockholm/base/scheduling/party';
 import { TlogError } from '@lockholm/base/tlog/error';
 import { PendingCalls } from '@lockholm/base/wire/pending-calls';
-import { Directory } from '@lockholm/platform/auth/directory/directory';
-import { principalArn, toPrincipalArns } from '@lockholm/platform/auth/directory/principal-ids';
 import { RowError } from '@lockholm/platform/database/row-error';
 import { custodyApi, refuseUnknown } from '../api.ts';
 import { whoCan } from '../collect/access.ts';
@@ -77,22 +75,10 @@ const ofOperator: Partial<Operations> = {
   ListAccess: (input) => whoCan(sources.all, input).catch(refuseUnknown),
 };
 
-/**
- * Returns a policy with ARNs in place of unique IDs. An account may see all ARNs in its own policies, even
- * those of other accounts' users and roles.
- */
-const showPolicy = (stored: string) => toPrincipalArns(new Directory(sources.all.rows), stored);
-
-/** Returns the account of a user or role. Policies and grants show an account their principals' ARNs too. */
-const ownerOf = async (id: string) =>
-  parseAccountId(accountInArn(await principalArn(new Directory(sources.all.rows), id)));
-
 async function answer({ id, account, name, input }: Question): Promise<void> {
   try {
     const operations: Partial<Operations> =
-      account === undefined
-        ? ofOperator
-        : tenantApi(await tenantSources(sources, account), account, showPolicy, ownerOf);
+      account === undefined ? ofOperator : tenantApi(await tenantSources(sources, account), account);
     send({ is: 'outcome', id, value: await assertDefined(operations[name], 'operation')(input as never) });
   } catch (error) {
     send({ is: 'outcome', id, failure: failureOf(error) });

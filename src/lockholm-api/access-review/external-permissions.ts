@@ -9,6 +9,7 @@
  */
 
 import { hash } from 'node:crypto';
+import { isUniqueId } from '@lockholm/base/aws/deleted-principals';
 import type { TheftItem } from '@lockholm/base/aws/shapes/lockholm';
 import { type AccountId, accountInArn, keyArn, parseAccountId } from '@lockholm/base/ids';
 import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
@@ -137,8 +138,11 @@ export async function accountOfPrincipal(rows: Rows, principal: string): Promise
   return (await rows.get(userOrRoleTable, id))?.value.account;
 }
 
-const isOwn = async ({ rows, account }: Scope, principal: string): Promise<boolean> =>
-  (await accountOfPrincipal(rows, principal)) === account;
+/** Whether a principal belongs to another account. A deleted user or role belongs to none. */
+async function isExternal({ rows, account }: Scope, principal: string): Promise<boolean> {
+  const owner = await accountOfPrincipal(rows, principal);
+  return owner === undefined ? !isUniqueId(principal) : owner !== account;
+}
 
 /**
  * Returns the external principals that a statement allows. A statement with `NotPrincipal` counts as allowing
@@ -152,7 +156,7 @@ async function externalPrincipalsIn(
   if (Principal === '*') return ['*'];
   const { AWS = [], Service: _, ...others } = Principal;
   const outsiders = Object.values(others).flat();
-  for (const name of [AWS].flat()) if (!(await isOwn(scope, name))) outsiders.push(name);
+  for (const name of [AWS].flat()) if (await isExternal(scope, name)) outsiders.push(name);
   return outsiders;
 }
 
@@ -170,7 +174,7 @@ async function admittedBy(scope: Scope, statements: readonly Statement[]): Promi
     const outsiders = await externalPrincipalsIn(scope, statement);
     admits.push(...outsiders);
     if (outsiders.includes('*'))
-      for (const name of namedInConditions(statement)) if (!(await isOwn(scope, name))) admits.push(name);
+      for (const name of namedInConditions(statement)) if (await isExternal(scope, name)) admits.push(name);
   }
   return admits;
 }
@@ -276,7 +280,7 @@ async function* ofKeys(scope: Scope): AsyncGenerator<ExternalPermission> {
     const { id, region, keyId, grantee } = grant;
     if (grant.revoked) continue;
     if (grantee.endsWith('.amazonaws.com') && grant.issuer === scope.account) continue;
-    if (await isOwn(scope, grantee)) continue;
+    if (!(await isExternal(scope, grantee))) continue;
     const arn = keyArn(grant, keyId);
     yield {
       Name: arn,

@@ -47,6 +47,15 @@ test('the id of a deleted role is not a valid principal, but does not stop remov
   assert.deepEqual(Statement, [trusting(ROOT, 'B')]);
 });
 
+test('remove-statement refuses a number that is one statement’s Sid and another’s position', async () => {
+  const statements = [trusting(ROOT, '1'), { ...trusting(ROOT), Sid: undefined }];
+  const arn = element(await createRole('numbered', ...statements), 'Arn');
+  const { code, stderr } = await lockholm(['policy', 'remove-statement', arn, '1', '--data', server.data]);
+  assert.equal(code, 1);
+  assert.match(stderr, /1 is the Sid of one statement, and the position of another/);
+  assert.equal(JSON.parse(trustIn(await ok('iam:GetRole', { RoleName: 'numbered' }))).Statement.length, 2);
+});
+
 test('a Deny that exempts only deleted principals still applies to everyone without them', () => {
   const denied = withoutDeletedPrincipals([{ Effect: 'Deny', NotPrincipal: { AWS: 'AIDAGONE' } }]);
   assert.equal(JSON.stringify(denied), '[{"Effect":"Deny","Principal":"*"}]');

@@ -40,6 +40,10 @@ export function registerRemoveStatement(policy: Command): void {
       const found = all.filter(
         ({ Sid, Effect }, index) => Effect === 'Allow' && (Sid || String(index)) === name,
       );
+      if (found.some(({ Sid }) => Sid) && found.some(({ Sid }) => !Sid))
+        throw new Failure(
+          `${name} is the Sid of one statement, and the position of another. Nothing was changed. Give both a Sid of their own, or edit the policy.`,
+        );
       if (found.length > 0) return found;
       throw new Failure(`The policy of ${arn} has no Allow statement ${name}. Nothing was changed.`);
     });

@@ -30,6 +30,8 @@ export interface Permit {
   readonly policy?: string;
   /** Set for a statement of a key policy that names the key's own account among several principals. */
   readonly isShared?: true;
+  /** The stored text of the resource's policy, from which advice quotes a statement. No report has it. */
+  readonly document?: string | undefined;
 }
 
 /** The `id` of an access key whose event in the audit log has been erased. */

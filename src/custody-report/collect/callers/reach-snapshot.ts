@@ -17,14 +17,14 @@ import {
 } from '@lockholm/platform/auth/directory/entity';
 import { CallerPermissions } from '@lockholm/platform/auth/permissions';
 import { scanAll } from '@lockholm/platform/database/scan-all';
-import type { Sources } from '../../sources/index.ts';
-import { Issued, originOf } from '../../sources/index.ts';
+import type { Principals, Sources } from '../../sources/index.ts';
+import { Issued, originOf, principalLookups } from '../../sources/index.ts';
 import { type Permit, UNKNOWN_ACCESS_KEY } from './access-path.ts';
 import { type IssuerSources, Issuers } from './issuers.ts';
 import { PolicyLoader, type SearchLimits, trustLimiter } from './search-budget.ts';
 
 export type GraphSources = IssuerSources &
-  Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
+  Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'principals' | 'sessionKeysSince'>;
 
 /** The database rows and audit log entries from which the graph is built. */
 export interface Snapshot {
@@ -34,6 +34,8 @@ export interface Snapshot {
   readonly accounts: readonly AccountId[];
   /** The users and roles by unique ID, without their inline policies and tags, which can be large. */
   readonly entities: ReadonlyMap<string, User | Role>;
+  /** Looks up a unique ID that `entities` lacks. Each ID is read once. */
+  readonly ownerOf: Principals['ownerOf'];
   readonly providers: readonly OidcProvider[];
   readonly issuers: Issuers;
   /** The audit log's record of who received which credentials. */
@@ -94,11 +96,13 @@ export async function readSnapshot(sources: GraphSources, limits: SearchLimits):
       for (const id of [idOf(holder), originOf(holder)])
         held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
   }
+  const owners = new Map<string, Promise<AccountId | undefined>>();
   return {
     openedAt,
     viewer,
     accounts: accounts.map(({ id }) => id),
     entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
+    ownerOf: (id) => owners.getOrInsertComputed(id, principalLookups(sources).ownerOf),
     providers,
     issuers,
     issued,

@@ -19,6 +19,7 @@
  * count as impossible.
  */
 
+import { isUniqueId } from '@lockholm/base/aws/deleted-principals';
 import { type AccountId, parseAccountId, rootArn } from '@lockholm/base/ids';
 import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '@lockholm/custody-rules/names';
@@ -31,6 +32,7 @@ import {
   federatedCallers,
   tokenBearers,
 } from '@lockholm/platform/auth/caller-sets';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { Issued } from '../../sources/index.ts';
 import { type AccessStep, isRemoved, type RemovedPermits } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
@@ -62,10 +64,8 @@ interface ForwardSearch {
   readonly frontier: Set<PrincipalNode>;
 }
 
-/** The parts that `whoCan` needs for a tenant, whose view of the server has no other accounts. */
-export interface TenantSearch {
-  /** Returns the account of a user or role, given its unique ID. Returns undefined if it was deleted. */
-  ownerOf(id: string): Promise<AccountId | undefined>;
+/** The limit on a tenant's `whoCan`. */
+interface TenantSearch {
   /** Called before each step. Once it has returned true, it MUST keep doing so. */
   shouldStop(): boolean;
 }
@@ -89,8 +89,13 @@ export class Reach {
   readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
   /** Counts the accounts that gates have added to the graph, by the owner and the kind of the gate. */
   readonly #mentioned = new Map<string, number>();
-  /** The accounts of the principal IDs that a tenant's `whoCan` has met. A deleted principal has none. */
+  /**
+   * The principal IDs outside a tenant's view that HIDDEN_ACCOUNT does not stand for. A deleted principal has
+   * no account. Live ones are added only by `whoCan`, which names their accounts.
+   */
   readonly #owners = new Map<string, AccountId | undefined>();
+  /** Caches the work of `#findDeleted`. */
+  readonly #checked = new WeakMap<Gate, Promise<void>>();
   readonly #maxSteps: number;
   readonly #budget: SearchBudget;
   #storedSteps = 0;
@@ -266,7 +271,8 @@ export class Reach {
     for (const id of tenant ? principalIdsIn(gate, this.#steps.policyOf(gate)) : []) {
       if (tenant?.shouldStop()) return;
       if (this.#snapshot.entities.has(id)) continue;
-      if (!this.#owners.has(id)) this.#owners.set(id, parseAccountId(id) ?? (await tenant?.ownerOf(id)));
+      if (!this.#owners.has(id))
+        this.#owners.set(id, parseAccountId(id) ?? (await this.#snapshot.ownerOf(id)));
       const account = this.#owners.get(id);
       if (account !== undefined) named.add(this.#addAccount(account));
     }
@@ -362,6 +368,7 @@ export class Reach {
    */
   async #step(from: PrincipalNode, gate: Gate, to?: PrincipalNode): Promise<AccessStep | undefined> {
     await yieldIfDue();
+    if (this.#snapshot.viewer) await this.#checked.getOrInsertComputed(gate, () => this.#findDeleted(gate));
     let step = this.#steps.find(from, gate);
     const { action, effect } = step ?? {};
     if (effect === 'resource' && gate.attempts.some((each) => each.action === action && each.changedKeys)) {
@@ -369,6 +376,23 @@ export class Reach {
       step = this.#steps.find(from, narrowed);
     }
     return step ?? (to && this.#heldStep(from, to));
+  }
+
+  /**
+   * Records the deleted users and roles that a gate still names. A tenant's view lacks them, just as it lacks
+   * those of other accounts, so they would otherwise count as external principals. A principal whose row is
+   * damaged counts as live.
+   */
+  async #findDeleted(gate: Gate): Promise<void> {
+    const { entities, ownerOf } = this.#snapshot;
+    for (const name of principalIdsIn(gate, this.#steps.policyOf(gate))) {
+      // A grantee can be a role's session, `ID:SESSION`.
+      const [id = ''] = name.split(':');
+      if (!isUniqueId(id) || entities.has(id)) continue;
+      await yieldIfDue();
+      const isDeleted = await ownerOf(id).then((owner) => owner === undefined, ignoreDamage);
+      if (isDeleted) this.#owners.set(id, undefined);
+    }
   }
 
   /**

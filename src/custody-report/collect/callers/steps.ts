@@ -347,13 +347,14 @@ function grantMatch(
 const grantPermit = ({ arn }: Gate, { id }: GrantRecord): Permit => ({ kind: 'grant', on: arn, id });
 
 const resourcePermit = (
-  { kind, arn, account }: Gate,
+  { kind, arn, account, policy }: Gate,
   { id, position, source }: CompiledStatement,
 ): Permit => ({
   kind: kind === 'key' || kind === 'role' ? policyKinds[kind] : kind === 'disk' ? 'sharing' : 'bucket policy',
   on: arn,
   id,
   position,
+  document: policy,
   ...(kind === 'key' && isSharedWith(account, source.principal?.values ?? []) && { isShared: true }),
 });
 

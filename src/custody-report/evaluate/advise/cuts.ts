@@ -1,8 +1,11 @@
 /** Finds the permissions ("cuts") that the owner can remove to end an actor's access through the API. */
 
 import { providerName } from '@lockholm/base/aws/issuers';
+import { isUnnamed, statementName } from '@lockholm/base/aws/statement-name';
 import { shellCommand as sh } from '@lockholm/base/text/printable';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerParty, XKS_PROVIDER } from '@lockholm/custody-rules/names';
+import { joinWords } from '@lockholm/custody-rules/party-names';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
 import {
   type AccessPath,
   isRemoved,
@@ -41,11 +44,11 @@ export async function cutPaths(request: AdviceRequest): Promise<readonly Remedia
     cuts.filter((cut) => !signInCuts.includes(cut)),
     ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`),
   );
-  const removals = [...groups.values()].flatMap((same) =>
-    same[0] ? { ...removal(same[0], same, request), cuts: same } : [],
+  const removals = await Array.fromAsync(groups.values(), async (same) =>
+    same[0] ? { ...(await removal(same[0], same, request)), cuts: same } : [],
   );
   // Replacing the identity provider edits trust policies, so it follows the commands that name positions.
-  return [...removals, ...replaceIdentityProvider(signInCuts, request)].toSorted(
+  return [...removals.flat(), ...replaceIdentityProvider(signInCuts, request)].toSorted(
     (a, b) => Number(endsSessions(a)) - Number(endsSessions(b)),
   );
 }
@@ -84,11 +87,12 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
 }
 
 /** Returns the remediation that removes permissions of one kind from one resource. */
-function removal(
+async function removal(
   { kind, on }: Permit,
   cuts: RemovedPermits,
-  { attachments, found }: AdviceRequest,
-): Remediation {
+  request: AdviceRequest,
+): Promise<Remediation> {
+  const { attachments, found } = request;
   const ids = cuts.map(({ id }) => id);
   const region = on.split(':')[3] ?? '';
   if (kind === 'session') return revokeSessions;
@@ -108,22 +112,40 @@ function removal(
       impact: ['The grantee loses the use of the key, even for data of its own under that key.'],
       steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
     };
+  const statements = joinWords(cuts.map(statementName));
+  const quotes = await quoteUnnamed(cuts, request);
   // Without the statement, the owner would be locked out. With it, identity policies can still give access.
   if (found.caller?.holder && cuts.some(({ isShared }) => isShared))
     return {
-      what: `take this principal out of statement ${ids.join(', ')} of the ${kind}`,
+      what: `take this principal out of ${statements} of the ${kind}${quotes}`,
       impact: [],
       steps: [`Edit the policy of ${on}. Keep your own account in the statement.`],
       guide: 'docs/kms/key-policies-and-grants.md#change-a-key-policy',
     };
   const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
   return {
-    what: `remove statement ${ids.join(', ')} from the ${kind}`,
+    what: `remove ${statements} from the ${kind}${quotes}`,
     impact: [
-      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it.`,
+      `Everyone whom ${statements} ${cuts.length > 1 ? 'allow' : 'allows'} loses that access to ${on}, which may include you and your applications. First append a statement for those who need it.`,
     ],
     steps: [sh`lockholm policy remove-statement ${on} ${names}`],
   };
+}
+
+/** A longer statement is cut off, so that the answer still fits on a screen. */
+const MAX_QUOTE = 400;
+
+/** Returns a colon and the text of the statements that have no Sid, or '' if all have one. */
+async function quoteUnnamed(cuts: RemovedPermits, { showPolicy }: AdviceRequest): Promise<string> {
+  const unnamed = cuts.filter(isUnnamed);
+  const stored = unnamed[0]?.document;
+  if (stored === undefined) return '';
+  const shown = (await showPolicy(stored).catch(ignoreDamage)) ?? stored;
+  const statements: readonly unknown[] = [JSON.parse(shown).Statement].flat();
+  const quotes = unnamed
+    .map(({ id }) => JSON.stringify(statements[Number(id)]))
+    .map((text) => (text.length > MAX_QUOTE ? `${text.slice(0, MAX_QUOTE)}…` : text));
+  return `: ${joinWords(quotes)}`;
 }
 
 /**

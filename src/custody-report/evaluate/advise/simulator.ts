@@ -28,6 +28,8 @@ export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | '
   collect(found: FoundSubject, cuts: RemovedPermits): Promise<CollectedEvidence>;
   /** Finds the owner's HSM machines, key stores and keys that the data could move to. */
   findShortcuts(): Promise<readonly Shortcut[]>;
+  /** Returns a stored policy as its owner reads it, with ARNs in place of unique IDs. */
+  showPolicy(stored: string): Promise<string>;
   /** Yields to other requests between two evaluations. */
   pause(): Promise<unknown>;
 }

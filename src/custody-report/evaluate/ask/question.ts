@@ -20,7 +20,7 @@ import type { CellReport } from '@lockholm/custody-rules/cell';
 import { explain, type Path } from '@lockholm/custody-rules/explain';
 import type { Question } from '@lockholm/custody-rules/questions';
 import type { RulesRecord } from '@lockholm/platform/service/custodians/rules';
-import { type AccessPath, listAttachments } from '../../collect/access.ts';
+import { type AccessPath, listAttachments, principalLookups } from '../../collect/access.ts';
 import type { Collector } from '../../collect/index.ts';
 import type { AccessPeriod } from '../../collect/state.ts';
 import { type FoundSubject, findWithHistory } from '../../collect/subjects.ts';
@@ -227,6 +227,7 @@ async function createAdviceRequest(
     collected: evidence,
     collect: (subject, cuts) => collectEvidence(sources, collector, subject, cuts),
     findShortcuts: () => findShortcuts(sources, found),
+    showPolicy: principalLookups(sources).showPolicy,
     pause: () => sources.admit?.(found, evidence) ?? yieldToEventLoop(),
     level: standing.level,
     attachments: await listAttachments(sources.rows, found.caller),

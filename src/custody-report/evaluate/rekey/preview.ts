@@ -32,7 +32,13 @@ import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { CallerPermissions } from '@lockholm/platform/auth/permissions';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { getBucket, type StoredBucket, uploadTable } from '@lockholm/s3';
-import { bucketGate, type Gate, keyGate, type PrincipalNode } from '../../collect/access.ts';
+import {
+  bucketGate,
+  type Gate,
+  keyGate,
+  type PrincipalNode,
+  principalLookups,
+} from '../../collect/access.ts';
 import {
   type FoundSubject,
   findSubject,
@@ -57,7 +63,7 @@ import { type KeyInUse, worseAnswers } from './worse-answers.ts';
 const MAX_OLD_KEYS = 20;
 
 /** Replaces the unique ids in a policy by ARNs, as the calls that return a policy do. */
-export type ShowPolicy = (stored: string) => Promise<string>;
+type ShowPolicy = (stored: string) => Promise<string>;
 
 /**
  * A key that objects are under now. `name` is undefined for SSE-S3, and `history` is undefined for a key of
@@ -76,10 +82,10 @@ interface OldKey {
  */
 export async function previewRekey(
   sources: ReporterParts,
-  show: ShowPolicy,
   { Bucket, KeyId, Prefix: prefix = '', IsExact: isExact = false }: PreviewRekeyRequest,
 ): Promise<PreviewRekeyResponse> {
   const { rows } = sources;
+  const show = principalLookups(sources).showPolicy;
   const bucket = isBucketName(Bucket) ? await getBucket(rows, Bucket) : undefined;
   if (bucket === undefined) throw new SubjectError(`your account has no bucket ${Bucket}`);
   const uploads = await rows.scan(uploadTable, `${bucket.id}/${prefix}`, { limit: 1 });

@@ -14,6 +14,7 @@ import { exposuresOfSubject } from '@lockholm/custody-rules/table';
 import { verdictGroupOf } from '@lockholm/custody-rules/verdict-group';
 import { isToBeDeleted, sameMaterial } from '@lockholm/kms';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
+import type { AccessPath } from '../../collect/access.ts';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
 import { clusterState, keyStateNow } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory, MaterialHistory } from '../../collect/subjects.ts';
@@ -81,7 +82,7 @@ export async function evaluateSubject(found: FoundSubject, parts: BuildParts): P
     ...group,
     rows: withExposures(group.rows, exposed),
     exposed,
-    paths: collected.paths.filter(({ origin }) => origin !== found.account),
+    paths: collected.paths.filter(({ origin }) => origin !== found.account).map(toReported),
     lineage: await lineages(found, collected, parts),
     ...outputCounts(found, collected),
     cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
@@ -246,3 +247,12 @@ async function monthlyCosts(
   }
   return costs;
 }
+
+/** Removes the members of a path's permits that only the advice needs, and that the report's format lacks. */
+const toReported = (path: AccessPath): AccessPath => ({
+  ...path,
+  steps: path.steps.map((step) => ({
+    ...step,
+    permits: step.permits.map(({ document, isShared, ...permit }) => permit),
+  })),
+});

@@ -5,6 +5,7 @@
  * not support. In a proof's step, `because` lists the premises.
  */
 
+import { statementName } from '@lockholm/base/aws/statement-name';
 import { ruleNumbers as rules } from '@lockholm/custody-rules/clause';
 import type { EvaluatedFacts } from '@lockholm/custody-rules/evaluate-facts';
 import type { Step } from '@lockholm/custody-rules/explain';
@@ -178,7 +179,7 @@ function permitText({ permits }: AccessStep): string {
   if (permit.policy !== undefined) return ` through the policy ${permit.policy.replace(/^arn:.*\//, '')}`;
   if (permit.kind === 'sharing') return ' through the shared snapshot';
   if (permit.position === undefined) return ` through its ${permit.kind}`;
-  return ` through ${permit.id.includes(' ') ? 'a statement' : `statement ${permit.id}`} of the ${permit.kind}`;
+  return ` through ${permit.id.includes(' ') ? 'a statement' : statementName(permit)} of the ${permit.kind}`;
 }
 
 /** Names a principal in words, such as `role/reader in account 111122223333`. */

@@ -75,7 +75,7 @@ ${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="no
 
 function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, handedOut } = subject;
-  return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
+  return html`<p class="soft">${[...new Set([name, `account ${account}`, ...aliases])].join(' · ')}</p>
 ${lineage.map((each) => material(each, exposureLines(subject, each.material)))}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }

@@ -122,19 +122,19 @@ export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (re
 
 /**
  * Replaces an alias that several accounts or Regions have with its ARN, so that each printed name is
- * unambiguous.
+ * unambiguous. Keys without an alias whose abbreviated IDs are equal, such as replicas, get their ARN as one.
  */
 export function withDistinctAliases(report: Report): Report {
   const uses = Map.groupBy(
-    report.subjects.flatMap(({ aliases }) => aliases),
-    (alias) => alias,
+    report.subjects.flatMap((subject) => (subject.aliases.length > 0 ? subject.aliases : shortName(subject))),
+    (name) => name,
   );
+  const isUnique = (name: string) => uses.get(name)?.length === 1;
   const subjects = report.subjects.map((subject) => {
-    const place = subject.name.slice(0, subject.name.lastIndexOf(':') + 1);
-    return {
-      ...subject,
-      aliases: subject.aliases.map((alias) => (uses.get(alias)?.length === 1 ? alias : place + alias)),
-    };
+    const { name, aliases } = subject;
+    if (aliases.length === 0) return isUnique(shortName(subject)) ? subject : { ...subject, aliases: [name] };
+    const place = name.slice(0, name.lastIndexOf(':') + 1);
+    return { ...subject, aliases: aliases.map((alias) => (isUnique(alias) ? alias : place + alias)) };
   });
   return { ...report, subjects };
 }

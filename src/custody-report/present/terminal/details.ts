@@ -39,7 +39,7 @@ function historyText(subject: SubjectReport, width: number): readonly string[] {
     ...(handedOut?.ciphertexts ? [`ciphertexts handed out: ${handedOut.ciphertexts}`] : []),
   ];
   return [
-    ...wrapText(`History of ${[name, ...aliases].join(', ')}`, width),
+    ...wrapText(`History of ${[...new Set([name, ...aliases])].join(', ')}`, width),
     ...lines.flatMap((line) => wrapText(line, width, '  ')),
     '',
   ];

@@ -5,6 +5,7 @@
  */
 
 import type { Step as PathStep } from '@lockholm/base/aws/shapes/lockholm';
+import { statementName } from '@lockholm/base/aws/statement-name';
 import { withoutOpening } from '@lockholm/custody-rules/clause';
 import type { Step } from '@lockholm/custody-rules/explain';
 import { basisText, CLEAR, type Fact, factText } from '@lockholm/custody-rules/facts';
@@ -250,4 +251,4 @@ const permitText = ({ kind, id, position, policy }: Permit): string =>
     ? `its sharing with account ${id}`
     : position === undefined
       ? `${kind} ${id}`
-      : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;
+      : `${statementName({ id, position })} of the ${policy ? `policy ${policy}` : kind}`;

@@ -38,6 +38,7 @@ import {
   type SuppliedIssuer,
 } from '../records/declarations.ts';
 import { originOf } from '../records/issued.ts';
+import { principalLookups } from '../records/principals.ts';
 import type { KnownBackup, Machine, Sources } from '../sources.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';
@@ -69,6 +70,7 @@ export async function restrictSources(
     viewer: account,
 
     // Shared by all tenants.
+    principals: principalLookups(all),
     now: all.now,
     machine: all.machine,
     isNode: all.isNode,
