@@ -206,6 +206,9 @@ export function defineTerms(texts: readonly string[]): readonly string[] {
   return used.length === 0 ? [] : [used.map(([, definition]) => definition).join(' ')];
 }
 
+/** The line that stands in for what `--details` adds. */
+export const DETAILS_HINT = 'For definitions and further assumptions, add --details.';
+
 /** Defines the terms of a report for a reader who does not know Lockholm. */
 export const terms: readonly (readonly [term: string, meaning: string])[] = [
   [

@@ -43,4 +43,7 @@ export const limitOf = (group: PartyGroup): string => `Not considered: ${omissio
 export const TABLE_OMISSIONS =
   '"No" and "Only through" do not consider users’ computers, applications, or secrets that people keep.';
 
+/** The same for a table whose cells have other words. */
+export const TABLE_CONDITIONS = `Not considered: users’ computers, applications, and secrets that people keep. ${ALL_LIMITS}`;
+
 export const TABLE_LIMIT = `${TABLE_OMISSIONS} ${ALL_LIMITS}`;

@@ -3,7 +3,7 @@
  * date and a source. Check them before relying on them; an actual bill may differ.
  */
 
-import type { EncryptionOption } from '@lockholm/base/aws/shapes/lockholm';
+import type { EncryptionOption, OptionId } from '@lockholm/base/aws/shapes/lockholm';
 
 export interface Price {
   readonly what: string;
@@ -43,11 +43,23 @@ export const prices = {
 /** Converts the hourly price of an HSM to a yearly one. */
 export const HOURS_PER_YEAR = 8_760;
 
-/**
- * Returns what an encryption option costs on AWS, such as `$1 a month on AWS`. Returns an empty string for
- * running your own server, which has no equivalent on AWS.
- */
+const IN_KMS = 'in AWS KMS';
+
+/** The offer of AWS that an option's price is for. AWS has no offer that matches a machine of your own. */
+const offers: Readonly<Record<OptionId, string | undefined>> = {
+  'default-key': IN_KMS,
+  'customer-managed-key': IN_KMS,
+  'imported-key': IN_KMS,
+  'exported-key': IN_KMS,
+  'custom-key-store': 'with AWS CloudHSM',
+  'own-hsms': undefined,
+  'own-hsms-disconnected': undefined,
+  'own-server': undefined,
+};
+
+/** Returns what an encryption option costs on AWS, such as `$1 a month in AWS KMS`, or '' for no offer. */
 export function optionPrice({ Id, MonthlyCents }: EncryptionOption): string {
   const dollars = { style: 'currency', currency: 'USD', trailingZeroDisplay: 'stripIfInteger' } as const;
-  return Id === 'own-server' ? '' : `${(MonthlyCents / 100).toLocaleString('en', dollars)} a month on AWS`;
+  const offer = offers[Id];
+  return offer === undefined ? '' : `${(MonthlyCents / 100).toLocaleString('en', dollars)} a month ${offer}`;
 }

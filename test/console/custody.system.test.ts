@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { policyOf } from '../support/any-service.ts';
+import { anyCaller, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';
 import { waitFor } from '../support/polling.ts';
@@ -140,6 +140,8 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   await query('ec2', 'CreateVolume', { Version: '2016-11-15', AvailabilityZone: 'us-east-1a', Size: '1' });
 
   const page = await open(t, '/custody');
+  await page.getByText('The steps have side effects.').waitFor();
+  assert.equal(await page.getByText('Before you start:').count(), 0);
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm policy remove-statement').waitFor();
   assert.deepEqual(await page.locator('.findings h3').allTextContents(), [
@@ -160,6 +162,17 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   await heading(page, 'Who can read alias/public without your cooperation?');
   await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
   await checkPage(page, 'custody-public');
+});
+
+test('an alias that two Regions have is shown with its Region', async (t) => {
+  const call = anyCaller(server);
+  for (const region of ['us-east-1', 'eu-west-1']) {
+    const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey', {}, { region }))).KeyMetadata;
+    succeeded(await call('kms:CreateAlias', { AliasName: 'alias/twin', TargetKeyId: KeyId }, { region }));
+  }
+  const page = await open(t, '/custody');
+  for (const name of ['alias/twin (us-east-1)', 'alias/twin (eu-west-1)'])
+    await page.getByRole('table').getByRole('link', { name }).waitFor();
 });
 
 test('the assumption about an imported key names the key once, below the answers, and every column fits 1,440 pixels', async (t) => {

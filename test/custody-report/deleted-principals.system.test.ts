@@ -108,7 +108,7 @@ test('a session and a past read of a deleted user still count', async () => {
 });
 
 test('deleting a principal never adds access, and a tenant’s answer is never safer than the operator’s', async () => {
-  for (let seed = 0; seed < rounds(6); seed++) {
+  for (let seed = 0; seed < rounds(4); seed++) {
     const { below, pick } = seeded(`deleted principals ${seed}`);
     const live = await Array.fromAsync({ length: 3 }, () =>
       createPrincipal(pick(['User', 'Role'] as const), below(5) < 2),

@@ -279,15 +279,12 @@ test('an answer has the level, the path, who would notice, and one next step', a
     '',
     'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.',
     '',
-    'If the assumption is correct, run Lockholm on your own premises, and move the data there. The answer then becomes "No". For the commands, add --steps.',
-    '',
-    'Before you start:',
-    '- The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.',
+    'If the assumption is correct, run Lockholm on your own premises, and move the data there. The answer then becomes "No". For the commands and their side effects, add --steps.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
   assert.match(
     full,
-    /The seal is the file .*Before you start:\n.*\d\. On your own premises, .*They can control the machine/s,
+    /Before you start:\n- The move deletes the data here.*\d\. On your own premises, .*They can control the machine/s,
   );
   for (const [who, start] of [
     [
@@ -301,6 +298,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
     ],
     ['EU government', 'Yes, permanently. A government in the EU can order '],
     ['external-principals', 'No. External principals can neither obtain the key nor use it.'],
+    ['anybody', 'No. The public can neither obtain the key nor use it.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;
     assert.ok(first.startsWith(start), first);
@@ -310,6 +308,20 @@ test('an answer has the level, the path, who would notice, and one next step', a
     assumed,
     /^Yes, permanently\. The US government can order .* \(jurisdiction not declared\) to /,
   );
+});
+
+test('definitions appear only with --details, and a line says so', async () => {
+  for (const command of [
+    ['ask', 'stolen-server', 'payroll'],
+    ['ask', 'stolen-server', 'payroll', '--steps'],
+    ['report', 'payroll'],
+  ]) {
+    const brief = (await server.custody(...command)).stdout;
+    const detailed = (await server.custody(...command, '--details')).stdout;
+    const shows = (pattern: RegExp) => [pattern.test(brief), pattern.test(detailed)];
+    assert.deepEqual(shows(/The seal is the file/), [false, true], command.join(' '));
+    assert.deepEqual(shows(/^For definitions and .*assumptions, add --details\.$/m), [true, false]);
+  }
 });
 
 test('exactly the safe answers state their limits, and the guide lists all limits', async () => {
@@ -332,15 +344,25 @@ test('exactly the safe answers state their limits, and the guide lists all limit
   assert.deepEqual(guide.split('## Limitations')[1]?.match(/(?<=^- ).*/gm), limits);
 });
 
-test('the comparison prints equal answers once, with the key’s material and its use apart', async () => {
+test('the comparison is one table that fits a screen, and keeps the conditions of its safe answers', async () => {
   const { stdout } = await server.custody('compare');
-  assert.match(stdout, /^Default encryption .*\nCustomer managed key .*\nImported key .*\nExported /m);
-  assert.match(
-    stdout,
-    /\[option:own-hsms\], \$1 a month on AWS\n +WHO .*OBTAIN THE KEY +USE THE KEY\n +The provider.* Yes, until revoked +No +Yes$/m,
-  );
-  assert.match(stdout, /\[option:custom-key-store\], \$2,337 a month on AWS$/m);
-  assert.equal(stdout.match(/do not consider/g)?.length, 1);
+  const lines = stdout.trimEnd().split('\n');
+  assert.ok(lines.length <= 24 && lines.every(({ length }) => length <= 100), stdout);
+  for (const option of ['Customer managed key', 'Imported key', 'Exported from', 'Custom key store on this'])
+    assert.match(stdout, new RegExp(`^${option}.*? {2}Can obtain( +Can obtain)+$`, 'm'));
+  assert.match(stdout, /^Custom key store on a second machine +Can use( +Can use)+$/m);
+  assert.match(stdout, /^Your own key store, disconnected +Needs you /m);
+  assert.match(stdout, /^Lockholm on your own machine +No +Can obtain/m);
+  assert.match(stdout.replaceAll('\n', ' '), /stand on your own premises.*Not considered: .*#limitations/);
+  assert.doesNotMatch(stdout, /\$\d/);
+});
+
+test('the details of the comparison name the offer of AWS that each price is for', async () => {
+  const { stdout } = await server.custody('compare', '--details');
+  assert.match(stdout, /^option:imported-key +Imported key \(BYOK\) +\$1 a month in AWS KMS$/m);
+  assert.match(stdout, /^option:custom-key-store .* \$2,337 a month with AWS CloudHSM$/m);
+  assert.match(stdout, /^option:own-hsms +Custom key store on a second machine$/m);
+  assert.match(stdout.replaceAll('\n', ' '), /A data centre that houses it could take its disks/);
 });
 
 test('a question that cannot be answered is never answered with No', async () => {

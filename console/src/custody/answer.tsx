@@ -7,6 +7,7 @@ import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
+import Popover from '@cloudscape-design/components/popover';
 import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
@@ -40,14 +41,24 @@ interface PanelProps extends AnswerProps {
   readonly action?: ReactNode;
   /** Text that replaces the next step if the answer depends on assumptions about the deployment. */
   readonly onAssumption?: string;
+  /** Set in a report for printing, where no button can reveal the side effects of the next step. */
+  readonly isPrinted?: boolean;
 }
 
-/** Shows the verdict, its reason and the next step. A button reveals the commands for that step. */
-export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssumption }: PanelProps) {
+/** Shows the verdict, its reason and the next step. A button reveals its commands and side effects. */
+export function AnswerPanel({
+  answer,
+  tone = answer.Level,
+  about,
+  action,
+  onAssumption,
+  isPrinted,
+}: PanelProps) {
   const { Answer, Because, Noticed, Assumed, Supposed } = answer;
   const { Next, After, Steps, Impact } =
     Assumed && onAssumption ? { Next: onAssumption, After: undefined, Steps: [], Impact: [] } : answer;
   const [hasSteps, showSteps] = useState(false);
+  const impact = hasSteps || isPrinted ? Impact : [];
   return (
     <div className="panel">
       <div>
@@ -65,10 +76,16 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
             <Prose>{Assumed}</Prose>
           </p>
         )}
-        {defineTerms([Because, ...answer.Caveats, Next, ...Impact]).map((text) => (
-          <p key={text} className="small">
-            {text}
-          </p>
+        {defineTerms([Because, ...answer.Caveats, Next, ...impact]).map((text) => (
+          <div key={text} className="small">
+            {isPrinted ? (
+              text
+            ) : (
+              <Popover dismissAriaLabel="Close" content={text}>
+                Definitions
+              </Popover>
+            )}
+          </div>
         ))}
         {action}
       </div>
@@ -83,14 +100,15 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
               </>
             )}
           </p>
+          {impact.length < Impact.length && <p className="small">The steps have side effects.</p>}
           {hasSteps && After?.Limit && !answer.Limit && <Limit text={After.Limit.replace(ALL_LIMITS, '')} />}
-          {Impact.length > 0 && (
+          {impact.length > 0 && (
             <>
               <p>
                 <strong>Before you start:</strong>
               </p>
               <ul>
-                {Impact.map((each) => (
+                {impact.map((each) => (
                   <li key={each}>
                     <Prose>{each}</Prose>
                   </li>
@@ -98,7 +116,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
               </ul>
             </>
           )}
-          {Steps.length > 0 && (
+          {Steps.length + Impact.length > 0 && (
             <Button variant="primary" ariaExpanded={hasSteps} onClick={() => showSteps(!hasSteps)}>
               {hasSteps ? 'Hide the steps' : 'Show the steps'}
             </Button>

@@ -13,7 +13,8 @@ import { StepList } from './answer.tsx';
 import { Abilities, Verdict } from './verdict.tsx';
 import './encryption-options.css';
 
-export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge.';
+export const PRICES =
+  'Lockholm charges nothing. The prices are those of AWS’s matching offers, where AWS has one.';
 
 /** The page on which each option is set up. Options without a page show commands instead. */
 const starts: Readonly<Partial<Record<OptionId, string>>> = {

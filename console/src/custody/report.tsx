@@ -163,6 +163,6 @@ function Report({ comparison, pages, time }: ReportProps) {
 
 const Explained = ({ who, subject, label }: Readonly<Record<'who' | 'subject' | 'label', string>>) => (
   <Loaded query={useCustody('AskCustody', { Who: who, Subject: subject })}>
-    {(answer) => <AnswerPanel answer={answer} about={label} />}
+    {(answer) => <AnswerPanel answer={answer} about={label} isPrinted />}
   </Loaded>
 );

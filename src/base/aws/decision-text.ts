@@ -70,7 +70,7 @@ export function reasonsOf({
 }
 
 /** An explanation does not record whether a number is a Sid or a position. */
-const idText = (id: string): string => (/^\d+$/.test(id) ? `${id} (its Sid, or its position from 0)` : id);
+const idText = (id = ''): string => (/^\d+$/.test(id) ? `${id} (its Sid, or its position from 0)` : id);
 
 const nameOf = ({ kind, policy, statement }: DecidingStatement): string =>
   kind === 'grant'

@@ -5,7 +5,7 @@
 export { assumptionNotes, summaryText, withDistinctAliases, worstParty } from './report/overview.ts';
 export { describeFinishedList } from './report/theft.ts';
 export { checkpointAge } from './report/witnesses.ts';
-export { limitLines, mergedAnswerTable } from './terminal/answers.ts';
+export { formatComparison } from './terminal/comparison.ts';
 export { formatReport } from './terminal/report.ts';
 
 // The access paths of one answer.

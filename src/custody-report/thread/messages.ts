@@ -12,7 +12,8 @@ import type { ReporterParts } from '../evaluate/index.ts';
 import type { ClusterParts } from '../sources/thread.ts';
 
 /** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */
-type Added = 'viewer' | 'supposedJurisdictions' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
+type Added =
+  'viewer' | 'principals' | 'supposedJurisdictions' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
 
 /**
  * The data sources on the main thread. No member is optional, so that a new source is a type error until the

@@ -12,7 +12,7 @@ import { parseStep } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
 import { paragraph } from '@lockholm/base/text/text-layout';
 import { pathBlocks, questionLines, stepLines } from '@lockholm/custody-report/present/terminal';
-import { answerParagraphs, defineTerms, levelStyles } from '@lockholm/custody-rules/levels';
+import { answerParagraphs, DETAILS_HINT, defineTerms, levelStyles } from '@lockholm/custody-rules/levels';
 import { type Command, Option } from 'commander';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
@@ -40,9 +40,10 @@ const defineCommand = (custody: Command) =>
       )
       .summary('Check whether a person or organization can read a resource')
       .description(
-        'Check whether a person or organization can read a resource. The output gives the answer, the access path, who would notice the access, and a recommended next step.',
+        'Check whether a person or organization can read a resource. The output gives the answer, the reason, and a recommended next step.',
       )
-      .option('--steps', 'also print the commands for the next step')
+      .option('--steps', 'also print the commands for the next step, and their side effects')
+      .option('--details', 'also print definitions, and further assumptions')
       .option('--why', 'also print every access path, with the facts and assumptions behind each step')
       .addOption(
         new Option(
@@ -101,7 +102,11 @@ function linesOf(
   const { answer, caveats, next } = paragraphsOf(found, options);
   const [ofQuestion, ...itsCaveats] =
     paths && options.question ? questionLines(paths, `${who}, ${options.question}`) : [];
-  const impact = options.whatIf && !options.steps ? [] : found.Impact;
+  const [impact, steps] = options.steps ? [found.Impact, Steps] : [[], []];
+  const definitions = defineTerms([...answer, ...caveats, ...next, ...impact, ...steps]);
+  const notes = Notes.filter((note) => !itsCaveats.includes(note));
+  const showsNotes = options.why || options.details;
+  const hasMore = !options.details && (definitions.length > 0 || (!showsNotes && notes.length > 0));
   // A pipe gets each paragraph on one line, so that scripts can search it.
   const { columns } = process.stdout;
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
@@ -113,11 +118,12 @@ function linesOf(
     ...answer.map(wrap),
     listed(caveats),
     ...next.map(wrap),
-    ...defineTerms([...answer, ...caveats, ...next, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
     impact.length > 0 ? ['Before you start:', ...listed(impact)] : [],
-    options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
+    steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`),
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
-    options.why ? listed(Notes.filter((note) => !itsCaveats.includes(note))) : [],
+    showsNotes ? listed(notes) : [],
+    ...(options.details ? definitions.map(wrap) : []),
+    hasMore ? wrap(DETAILS_HINT) : [],
   ];
   return blocks
     .filter((lines) => lines.length > 0)
@@ -136,10 +142,7 @@ function paragraphsOf(
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
   // The promised answer has a limit too, which matters to someone who is about to follow the steps.
   const limitAfter = steps && After?.Limit && !Limit ? [After.Limit] : [];
-  const next =
-    whatIf && !steps
-      ? []
-      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.', question), ...limitAfter];
+  const next = whatIf && !steps ? [] : [...nextParagraphs(found, steps === true, question), ...limitAfter];
   // An answer to one question stands above this one, so say how the two differ.
   const leadIn = question ? 'Can they read the data by any means? ' : '';
   return {
@@ -151,14 +154,14 @@ function paragraphsOf(
 
 /**
  * Returns the paragraphs that state the answer's assumptions about the deployment, and the recommended next
- * step. `hint` is appended if that step has commands. `question` is the value of `--question`.
+ * step. `question` is the value of `--question`.
  */
-export function nextParagraphs(
+function nextParagraphs(
   found: AskCustodyResponse,
-  hint: string,
+  showsSteps: boolean,
   question?: string,
 ): readonly string[] {
-  const { Answer, Because, Noticed, Assumed, Next, After, Steps } = found;
+  const { Answer, Because, Noticed, Assumed, Next, After } = found;
   const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
   const [, next] = answerParagraphs(
     [Answer, Because, Noticed],
@@ -167,8 +170,14 @@ export function nextParagraphs(
     leadIn,
     question && `The answer for ${question}`,
   );
+  const step = next && !showsSteps ? `${next} ${stepsHint(found)}`.trim() : next;
+  return [Assumed, step].filter((text) => text !== undefined);
+}
+
+/** Says what `--steps` would add. A reader who skips it must still learn that the change has side effects. */
+function stepsHint({ Next, After, Impact, Steps }: AskCustodyResponse): string {
+  if (Impact.length > 0) return 'For the commands and their side effects, add --steps.';
   // A next step that is a single command already ends with that command.
   const hasMore = Steps.some((each) => !Next.endsWith(parseStep(each).command || each));
-  const step = After || hasMore ? `${next} ${hint}`.trim() : next;
-  return [Assumed, step].filter((text) => text !== undefined);
+  return After || hasMore ? 'For the commands, add --steps.' : '';
 }

@@ -43,7 +43,7 @@ const defineCommand = (custody: Command) =>
         'a key (ID, ARN or alias/NAME), bucket, object (s3://BUCKET/KEY), volume, snapshot or HSM cluster ID (default: everything)',
       )
       .description('Report whether the hosting provider, governments and others can read your data')
-      .option('--details', 'also show the history, declarations and assumptions')
+      .option('--details', 'also show the history, declarations, assumptions and definitions')
       .option('--html <file>', 'write the report as a self-contained HTML page')
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
       .option(

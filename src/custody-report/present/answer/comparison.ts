@@ -9,7 +9,8 @@ import { type Comparison, EXPORT_HOURS, toApiRating } from '../../evaluate/resul
 import { SEIZED_WHILE_RUNNING } from '../notes/caveats.ts';
 import { KEY_HOST_ASSUMPTIONS, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
-const SIMULATED = [
+/** What every comparison assumes. terminal/comparison.ts has a summary, which MUST match. */
+export const SIMULATED: readonly string[] = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
   'It assumes that HSMs are unlocked. HSMs on the server have their secrets saved there, as after lockholm key-store create on that machine. The secrets of your own HSMs are on neither machine.',
   'It assumes that a machine of your own stands on your own premises. A data centre that houses it could take its disks, and counts as a provider.',

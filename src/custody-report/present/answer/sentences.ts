@@ -46,20 +46,30 @@ import {
 const MAX_NAMES = 1;
 
 /**
+ * The names of actors in a sentence that denies access. "Anybody cannot" would be ungrammatical, and "nobody
+ * can" would be false, because the answer is not about the provider or the accounts that a policy names.
+ */
+const deniedNames: ReadonlyMap<string, string> = new Map([
+  [ANYBODY, 'The public'],
+  ['any account', 'An account that no policy names'],
+]);
+
+/**
  * Returns the sentence that gives the reason for an answer. `calls` are the access paths through policies and
  * grants.
  */
 export function pathSentence(outcome: Outcome, calls: readonly AccessPath[]): string {
   const { level, through, evaluation, actor, cells, proof } = outcome;
   const name = capitalize(nameOfActor(evaluation, actor));
-  if (level === 'no') return reasonForNo(outcome, name);
+  const denied = deniedNames.get(actor.id) ?? name;
+  if (level === 'no') return reasonForNo(outcome, denied);
   if (level === 'not-known') return reasonForDoubt(outcome, calls);
   // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
   // reconnecting or reimporting the key.
   if (through === 'order')
     return `${name} would have to serve an order on you. It can order no one else who can read the data.`;
   if (proof === undefined || (through !== undefined && !isYes(levelOf(cells))))
-    return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
+    return `${denied} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
   const agent = agentText(outcome, proof);
   const can = `${agent} ${pathPhrase(evaluation, proof, calls)}`;
   const canUseIt = `${agent} ${pathPhrase(evaluation, proof, calls, 'it')}`;

@@ -1,4 +1,4 @@
-/** Formats the tables of answers that `custody report` and `custody compare` print. */
+/** Formats the tables of answers that `custody report` prints. */
 
 import type { Rating } from '@lockholm/base/aws/shapes/lockholm';
 import { paragraph, textTable } from '@lockholm/base/text/text-layout';

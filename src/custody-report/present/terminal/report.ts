@@ -1,7 +1,7 @@
 /** Formats the custody report for a terminal. */
 
 import { paragraph, section } from '@lockholm/base/text/text-layout';
-import { defineTerms } from '@lockholm/custody-rules/levels';
+import { DETAILS_HINT, defineTerms } from '@lockholm/custody-rules/levels';
 import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumedText, simulation } from '../report/text.ts';
@@ -23,7 +23,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
     ? validityLines(report)
     : [...assumedText(report, client.isTenant), ...validityLines(report), detailsHint(report)];
   return [
-    ...answerLines(report, width, client),
+    ...answerLines(report, width, withDetails, client),
     ...report.custodians.flatMap((line) => paragraph(line, width)),
     ...(withDetails ? ['', ...detailsText(report, width, client)] : []),
     ...ending.flatMap((line) => paragraph(line, width)),
@@ -31,7 +31,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
 }
 
 /** Returns a report's warnings, findings and answers, and what could not be evaluated. */
-function answerLines(report: Report, width: number, client: Client): readonly string[] {
+function answerLines(report: Report, width: number, withDetails: boolean, client: Client): readonly string[] {
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
   return [
@@ -41,7 +41,7 @@ function answerLines(report: Report, width: number, client: Client): readonly st
     ]),
     ...(report.theft ? client.formatTheft(report.theft, width) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
-    ...findingLines(subjects, width),
+    ...findingLines(subjects, width, withDetails),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
     ...(only !== undefined && others.length === 0 ? subjectText(only, width, client) : []),
     ...section(
@@ -52,9 +52,13 @@ function answerLines(report: Report, width: number, client: Client): readonly st
   ];
 }
 
-function findingLines(subjects: readonly SubjectReport[], width: number): readonly string[] {
+function findingLines(
+  subjects: readonly SubjectReport[],
+  width: number,
+  withDetails: boolean,
+): readonly string[] {
   const findings = findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`);
-  return section('FINDINGS', [...findings, ...defineTerms(findings)], width);
+  return section('FINDINGS', [...findings, ...(withDetails ? defineTerms(findings) : [])], width);
 }
 
 const validityLines = ({ validAt }: Report): readonly string[] => [
@@ -64,5 +68,5 @@ const validityLines = ({ validAt }: Report): readonly string[] => [
 
 const detailsHint = ({ subjects }: Report): string =>
   subjects.length > 1
-    ? 'For one key or bucket, run lockholm custody report NAME. For the full report, add --details.'
-    : 'For the full report, add --details to lockholm custody report.';
+    ? `For one key or bucket, run lockholm custody report NAME. ${DETAILS_HINT}`
+    : DETAILS_HINT;

@@ -197,7 +197,10 @@ const encryptionOption = structure({
   Name: doc(text, 'The name to show.'),
   About: doc(text, 'A second line.'),
   Steps: doc(listOf(text), 'The commands and the work by hand that set it up.'),
-  MonthlyCents: doc(integer, "AWS's list price in US cents, without requests and storage."),
+  MonthlyCents: doc(
+    integer,
+    "AWS's list price in US cents, without requests and storage. For HSMs of your own, it is only the price of the KMS key.",
+  ),
   Ratings: doc(listOf(rating), 'One for each of Parties.'),
 });
 export type EncryptionOption = ValueOf<typeof encryptionOption>;
