@@ -1,8 +1,9 @@
-/** The README's quick start, for the tests that run it in a clone and in an installed package. */
+/** The transcripts of the README and the tutorial, for the tests that run them. */
+import assert from 'node:assert/strict';
 import { transcriptOf } from './documents.ts';
 
 /** Removes what differs between runs: progress lines, line breaks, key IDs and the guides' location. */
-export const normalizeOutput = (output: string): string =>
+const normalizeOutput = (output: string): string =>
   output
     .replace(/^.*\r/gm, '')
     .replace(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'KEY_ID')
@@ -10,10 +11,17 @@ export const normalizeOutput = (output: string): string =>
     .replace(/\s+/g, ' ')
     .trim();
 
-/** Each command, with its normalized output and its exit code. */
-export const quickStartSteps = transcriptOf('README.md').map(({ command, output }) => ({
-  command,
-  output: normalizeOutput(output),
-  code: output.startsWith('lockholm: ') ? 1 : output.startsWith('Yes') ? 3 : 0,
-  usesAwsCli: command.startsWith('aws '),
-}));
+/** Returns each command of a page, with the output that the page shows, and its exit code. */
+export const stepsOf = (file: string) =>
+  transcriptOf(file).map(({ command, output }) => ({
+    command,
+    output,
+    code: output.startsWith('lockholm: ') ? 1 : output.startsWith('Yes') ? 3 : 0,
+  }));
+
+/** Fails unless a command has printed what a page shows. `...` stands for any text. */
+export function assertShown(printed: string, shown: string, command: string): void {
+  const parts = normalizeOutput(shown).split('...');
+  const pattern = parts.map((part) => RegExp.escape(part.trim())).join('.*');
+  assert.match(normalizeOutput(printed), new RegExp(`^${pattern}$`), `${command}\n${printed}`);
+}

@@ -12,12 +12,13 @@ import { blockWith, runShell, shellBlocks, shellScript, tableRows } from '../../
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { normalizeOutput, quickStartSteps } from '../../support/quick-start.ts';
+import { assertShown, stepsOf } from '../../support/quick-start.ts';
 import { aws } from '../clients/environment.ts';
 
 // Subjects: src/cli/ src/custody-report/ tools/bootstrap/ bin/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
+const TUTORIAL = 'docs/getting-started/tutorial.md';
 const home = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));
 const clone = join(home, 'lockholm');
 /** The directory to which the reader changes after the README's `export` lines. */
@@ -41,24 +42,25 @@ after(async () => {
 });
 
 /**
- * Runs the README's `export` lines in the clone, and then a script in another directory. Returns its standard
+ * Runs the pages' `export` lines in the clone, and then a script in another directory. Returns its standard
  * output and error together.
  */
 async function run(script: string, expected = 0, usesAwsCli = true): Promise<string> {
-  const variables = usesAwsCli ? ['LOCKHOLM_DATA', 'AWS_'] : ['LOCKHOLM_DATA'];
-  const exports = variables.map((name) => blockWith('README.md', `export ${name}`)).join('\n');
+  const ofAwsCli = usesAwsCli ? blockWith(TUTORIAL, 'export AWS_') : '';
+  const exports = `${blockWith('README.md', 'export LOCKHOLM_DATA')}\n${ofAwsCli}`;
   const { code, stdout } = await runShell(`exec 2>&1\n${exports}\ncd ~/work\n${script}`, terminal);
   assert.equal(code, expected, `${script}\n${stdout}`);
   return stdout;
 }
 
-test('each command of the quick start prints the output that the README shows', async () => {
-  assert.ok(quickStartSteps.length > 0);
-  for (const { command, output, code, usesAwsCli } of quickStartSteps)
-    assert.equal(normalizeOutput(await run(command, code, usesAwsCli)), output, command);
-});
+for (const page of ['README.md', TUTORIAL])
+  test(`each command of ${page} prints the output that the page shows`, async () => {
+    assert.ok(stepsOf(page).length > 0);
+    for (const { command, output, code } of stepsOf(page))
+      assertShown(await run(command, code, page === TUTORIAL), output, command);
+  });
 
-const [firstSteps = '', inspection = ''] = shellBlocks('docs/getting-started/tutorial.md');
+const [, firstSteps = '', inspection = ''] = shellBlocks(TUTORIAL);
 
 test('the first steps work with the stock aws command, across a kill -9', async () => {
   assert.match(await run(firstSteps), /attack at dawn$/);
@@ -75,7 +77,6 @@ test('the inspection commands show what happened', async () => {
     assert.ok(output.includes(expected), output);
 });
 
-const EXAMPLES = 'docs/getting-started/tutorial.md';
 /** What a reader prepares for an example of the feature table, by a part of its command. */
 const prerequisites = {
   '--admin': 'aws iam create-user --user-name ana; aws iam create-user --user-name billing',
@@ -91,9 +92,9 @@ const testedInGuides = [
   'docs/audit/multi-party-approval.md',
 ];
 
-for (const [feature = '', example = ''] of tableRows(EXAMPLES, 'Feature')) {
+for (const [feature = '', example = ''] of tableRows(TUTORIAL, 'Feature')) {
   const [, name, link = ''] = /^\*\*\[([^\]]+)\]\(([^)#]+)/.exec(feature) ?? assert.fail(feature);
-  const guide = join(dirname(EXAMPLES), link);
+  const guide = join(dirname(TUTORIAL), link);
   const commands = example.replaceAll('`', '').replaceAll('<br>', '\n');
   if (testedInGuides.includes(guide))
     test(`the example is a command of its guide: ${name}`, () =>
@@ -119,7 +120,7 @@ test('the provider cannot get the key once the server is declared as self-hosted
 
 test('the server for tests works with the variables that it prints', async () => {
   const { code, stdout, stderr } = await runShell(
-    `${blockWith('README.md', '--dev')} --listen ${await freeAddress()} --console-listen off > dev.log &
+    `bin/lockholm serve --dev --data :memory: --listen ${await freeAddress()} --console-listen off > dev.log &
     trap 'kill $!; wait' EXIT
     until grep -qs ^Ready dev.log; do kill -0 $!; sleep 0.1; done
     eval "$(grep '^  export' dev.log)"

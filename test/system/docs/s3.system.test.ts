@@ -36,7 +36,7 @@ test('every command on the page and in its example works', { timeout: 240_000 },
   const env = { PATH, HOME: folder, AWS_EC2_METADATA_DISABLED: 'true' };
   const script = [
     blockWith('README.md', 'export LOCKHOLM_DATA'),
-    blockWith('README.md', 'export AWS_SHARED_CREDENTIALS_FILE'),
+    blockWith('docs/getting-started/tutorial.md', 'export AWS_SHARED_CREDENTIALS_FILE'),
     ...shellBlocks('docs/storage/s3-encryption.md'),
     `'${join(root, 'examples/s3/features.sh')}'`,
   ];

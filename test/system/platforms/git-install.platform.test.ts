@@ -17,7 +17,7 @@ import { blockWith, runShell } from '../../support/documents.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { waitForSuccess } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { normalizeOutput, quickStartSteps } from '../../support/quick-start.ts';
+import { assertShown, stepsOf } from '../../support/quick-start.ts';
 import { endpointOf } from '../../support/server.ts';
 
 // Subjects: tools/bootstrap/ tools/release/ tools/toolchain/ bin/ lib/ package.json README.md
@@ -146,11 +146,11 @@ test('npm installs a git URL into a project', async (t) => {
   });
 
   await t.test("the README's first example works", async () => {
-    const example = quickStartSteps.filter(({ usesAwsCli }) => !usesAwsCli);
+    const example = stepsOf('README.md');
     assert.ok(example.some(({ command }) => command.includes('key encrypt')));
     const exports = `${setPath}\n${blockWith('README.md', 'export LOCKHOLM_DATA')}`;
     for (const { command, output, code } of example)
-      assert.equal(normalizeOutput(await run(terminal, `${exports}\n${command}`, code)), output, command);
+      assertShown(await run(terminal, `${exports}\n${command}`, code), output, command);
   });
 
   await t.test('start() works', async () => {
