@@ -341,7 +341,10 @@ test('a tenant who also has a partner is told to close a public bucket, with its
   const reads = (who: string) => allow(who, 's3:GetObject', { Resource: 'arn:aws:s3:::leaflets/*' });
   await s3('acme', 'PUT', '/leaflets?policy', policyOf(reads('*'), reads(ids.partner)));
   const { stdout } = await remote('ask', 'anybody', 'leaflets', '--steps');
-  assert.match(stdout, /1\. lockholm policy remove-statement .*--profile acme arn:aws:s3:::leaflets 0\n$/);
+  assert.match(
+    stdout,
+    /1\. lockholm policy remove-statement .*--profile acme arn:aws:s3:::leaflets 0\n\nFor definitions .*\n$/,
+  );
 });
 
 test('a tenant who asks about a partner’s role is shown the statement, and told to remove it', async () => {
