@@ -76,7 +76,7 @@ test("the commands for a report on the reader's own server work", async () => {
       env: { ...programEnvironment, LOCKHOLM_DATA: server.data, KEY: KeyMetadata?.KeyId ?? '' },
     });
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /option:own-server\]\n +WHO .*\n +The provider.* No +No +No$/m);
+    assert.match(stdout, /^Lockholm on your own machine +No +Can obtain/m);
     assert.match(stdout, /The provider +Yes, permanently.*The provider can copy the key.*rule 8/s);
     assert.match(stdout, /As if the server and the HSMs on /);
   } finally {
