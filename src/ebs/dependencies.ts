@@ -29,5 +29,6 @@ export const operation: typeof define = (name, declaration) => {
       return Promise.try(() => declaration.run(input, ...rest)).catch(rethrowForClient);
     },
   });
-  return { ...defined, accepts: defined.accepts === 'all' ? 'all' : [...defined.accepts, 'DryRun'] };
+  const accepts = defined.accepts === 'all' ? 'all' : [...defined.accepts, 'DryRun'];
+  return { ...defined, accepts, audit: [...defined.audit, 'DryRun'] };
 };

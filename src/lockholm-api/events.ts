@@ -37,9 +37,10 @@ export const listEvents = operation('ListEvents', {
   readOnly: true,
   audit: ['Filter', 'StartTime', 'EndTime'],
   async run(input, call, _, parts) {
-    const request = { ...input, criteria: await resolveFilter(parts, call, input.Filter) };
+    const criteria = await resolveFilter(parts, call, input.Filter);
+    const request = { ...input, criteria };
     return parts.search.list(call.account, request, input.MaxResults ?? DEFAULT_RESULTS, (parsed) => ({
-      ...summarize(parsed),
+      ...summarize(parsed, criteria.Resource?.inBatch?.matches),
       Record: JSON.stringify(recordOf(parsed)),
     }));
   },
@@ -55,7 +56,7 @@ export const countEvents = operation('CountEvents', {
     const counts = new Map<string, model.EventCount>();
     const tokens = await parts.search.visit(call.account, { ...input, criteria }, (parsed) => {
       if (counts.size >= MAX_COUNTS) return 'full';
-      const event = summarize(parsed);
+      const event = summarize(parsed, criteria.Resource?.inBatch?.matches);
       const { Time } = event;
       const group = groupOf(event, input);
       const id = JSON.stringify(group);
@@ -75,10 +76,12 @@ export const countEvents = operation('CountEvents', {
 /** Returns the fields by which CountEvents groups an event. `Person` is the SSO user behind the caller. */
 function groupOf(event: EventSummary, { Period, ByCaller }: model.CountEventsRequest) {
   const { Time, Name, ErrorCode, Principal, SourceIPAddress, AccessKeyId, OperatorCredential } = event;
-  const { Person, PersonSubject, PersonVia } = event;
+  const { Person, PersonSubject, PersonVia, ItemOutcome, DryRun } = event;
   return {
     Name,
     ...(ErrorCode !== undefined && { ErrorCode }),
+    ...(ItemOutcome !== undefined && { ItemOutcome }),
+    ...(DryRun && { DryRun }),
     ...(Period !== undefined && { PeriodStart: Time - (Time % (Period * 1000)) }),
     ...(ByCaller && {
       Principal,

@@ -3,7 +3,7 @@ import type { ExplainDenialRequest } from '@lockholm/base/aws/shapes/lockholm';
 import { timeInUuid } from '@lockholm/base/crypto/random-uuid';
 import type { AccountId } from '@lockholm/base/ids';
 import { explainDecision, matchPrinted, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
-import { isVisibleRefusal, REFUSAL_WINDOW_MS } from '@lockholm/platform/audit/views/refusals';
+import { isVisibleDenial, REFUSAL_WINDOW_MS } from '@lockholm/platform/audit/views/refusals';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { operation, type Parts } from './operation.ts';
 
@@ -42,7 +42,7 @@ export async function findDenial(
     StartTime === undefined ? {} : { StartTime, EndTime: StartTime + REFUSAL_WINDOW_MS, OldestFirst: true };
   const isWanted = matchPrinted(wanted);
   const page = await search.visit(account, { ...period, NextToken, criteria: { Failed: true } }, (each) => {
-    if (isVisibleRefusal(each) && isWanted(each)) event = each;
+    if (isVisibleDenial(each) && isWanted(each)) event = each;
     return event && 'full';
   });
   return event === undefined ? { NextToken: page.NextToken } : { event };

@@ -113,8 +113,9 @@ export interface S3Target {
   readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
   /**
    * Whether the caller is allowed another action on the request's target, or on another object in the bucket.
+   * With `required`, the audit event records the reason for a denial.
    */
-  may(action: S3Action, object?: ObjectFacts): Promise<boolean>;
+  may(action: S3Action, object?: ObjectFacts, need?: 'required'): Promise<boolean>;
   /** Like `may`, for the source of a copy. */
   mayFrom?(action: S3Action): Promise<boolean>;
 }

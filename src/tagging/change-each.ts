@@ -34,6 +34,12 @@ export async function changeEach(
       failures.push([arn, failure(error)]);
     }
   }
+  // CloudTrail records this member of the response too.
+  const recorded = failures.map(([arn, { StatusCode, ErrorCode, ErrorMessage }]) => [
+    arn,
+    { statusCode: StatusCode, errorCode: ErrorCode, errorMessage: ErrorMessage },
+  ]);
+  call.record.responseElements = { failedResourcesMap: Object.fromEntries(recorded) };
   return { FailedResourcesMap: Object.fromEntries(failures) };
 }
 

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
+import { pathTo, s3Caller } from '../s3/s3-raw.ts';
+import { policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, checkPage, credentialsIn, goTo, startConsole } from '../support/console.ts';
 import { button, field, link, row, sees } from '../support/console-forms.ts';
@@ -225,4 +228,32 @@ test('a restricted user is told what is denied', async (t) => {
     await goTo(page, `/activity${path}`);
     await page.getByRole('alert').getByText(`lockholm:${action}`).first().waitFor();
   }
+});
+
+test('a batch shows its objects and its denials, and a dry run is marked', async (t) => {
+  const s3 = s3Caller(server);
+  const keys = ['gone', MARKUP];
+  await s3('PUT', '/papers');
+  for (const key of keys) await s3('PUT', pathTo('papers', key), { body: 'x' });
+  const Resource = 'arn:aws:s3:::papers/<*';
+  const keep = { Sid: 'Keep', Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource };
+  await s3('PUT', '/papers?policy', { body: policyOf(keep) });
+  const body = `<Delete>${keys.map((key) => `<Object><Key><![CDATA[${key}]]></Key></Object>`).join('')}</Delete>`;
+  await s3('POST', '/papers?delete', { body, headers: { 'Content-MD5': hash('md5', body, 'base64') } });
+  await assert.rejects(json('kms', 'TrentService.Encrypt', { ...encryption, DryRun: true }), /DryRun/);
+
+  const page = await open(t, '/activity?show=failures');
+  await page
+    .getByRole('row', { name: /DeleteObjects.*<b>bold AccessDenied papers\/gone.*Partly denied/ })
+    .waitFor();
+  await checkPage(page, 'log-batch');
+  await button(page, 'DeleteObjects').click();
+  await page
+    .getByRole('dialog')
+    .getByText(/Denied objects: 1 of 2.*statement Keep/s)
+    .waitFor();
+  await goTo(page, '/activity?resource=s3://papers/gone');
+  await page.getByRole('row', { name: /DeleteObjects.*papers\/gone.*Success/ }).waitFor();
+  await goTo(page, '/activity?name=Encrypt');
+  await page.getByRole('row', { name: /Encrypt.*Dry run/ }).waitFor();
 });

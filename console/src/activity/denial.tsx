@@ -3,14 +3,15 @@
 import Box from '@cloudscape-design/components/box';
 import { useQuery } from '@tanstack/react-query';
 import { type DecisionExplanation, reasonsOf } from '../../../src/base/aws/decision-text.ts';
+import { isDenialCode } from '../../../src/base/aws/event-result.ts';
 import { type LogEvent, lockholm } from '../api/lockholm.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { Loaded } from '../components/loaded.tsx';
 
-/** The error codes with which the services refuse a request that the policies do not allow. */
-const DENIED = /AccessDenied|UnauthorizedOperation/;
-
-export const isDenial = ({ ErrorCode = '' }: LogEvent): boolean => DENIED.test(ErrorCode);
+/** The tagging API's denials are explained with the events of the calls that it makes, and not with its own. */
+export const isDenial = ({ ErrorCode, ItemOutcome, Source }: LogEvent): boolean =>
+  isDenialCode(ErrorCode) ||
+  ((ItemOutcome === 'denied' || ItemOutcome === 'partly-denied') && Source !== 'tagging.amazonaws.com');
 
 const NO_EXPLANATION =
   'No policy of your account denied this request. A fixed rule did, or a key or role of another account.';

@@ -4,6 +4,7 @@ import BarChart from '@cloudscape-design/components/bar-chart';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import { useQuery } from '@tanstack/react-query';
+import { failureOf, operationLabel } from '../../../src/base/aws/event-result.ts';
 import { type CountEventsRequest, type EventCount, lockholm } from '../api/lockholm.ts';
 import { asList } from '../api/queries.ts';
 import { Loaded } from '../components/loaded.tsx';
@@ -36,17 +37,22 @@ const total = (counts: readonly EventCount[]): number => counts.reduce((sum, { C
 
 const idOf = ({
   Principal,
-  Name,
   SourceIPAddress,
-  ErrorCode,
   OperatorCredential,
   Person,
   PersonSubject,
   PersonVia,
+  ...operation
 }: EventCount): string =>
-  [Principal, Name, SourceIPAddress, ErrorCode, OperatorCredential, Person, PersonSubject, PersonVia].join(
-    ' ',
-  );
+  [
+    Principal,
+    operationLabel(operation),
+    SourceIPAddress,
+    OperatorCredential,
+    Person,
+    PersonSubject,
+    PersonVia,
+  ].join(' ');
 
 /** Adds up the counts of each caller and operation, and sorts them with the most calls first. */
 const byCaller = (counts: readonly EventCount[]): readonly EventCount[] =>
@@ -60,7 +66,7 @@ const columns: readonly Column<EventCount>[] = [
     value: ({ Principal, Person = '' }) => `${Principal} ${Person}`,
     cell: (count) => <Caller {...count} />,
   },
-  { header: 'Operation', value: ({ Name, ErrorCode }) => (ErrorCode ? `${Name} (${ErrorCode})` : Name) },
+  { header: 'Operation', value: operationLabel },
   { header: 'Calls', value: ({ Count }) => Count, cell: ({ Count }) => Count.toLocaleString('en') },
   { header: 'Address', value: ({ SourceIPAddress }) => originText(SourceIPAddress) },
   {
@@ -146,7 +152,7 @@ function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
     ...(ms > 24 * HOUR_MS && { month: 'short', day: 'numeric' }),
     ...(periodMs < 24 * HOUR_MS && { hour: '2-digit', minute: '2-digit' }),
   });
-  const series = [...Map.groupBy(counts, ({ Name, ErrorCode }) => (ErrorCode ? FAILED : Name))].map(
+  const series = [...Map.groupBy(counts, (count) => (failureOf(count) ? FAILED : operationLabel(count)))].map(
     ([title, all]) => {
       const byPeriod = Map.groupBy(all, ({ PeriodStart }) => PeriodStart);
       const data = starts.map((time) => ({ x: String(time), y: total(byPeriod.get(time) ?? []) }));

@@ -6,6 +6,7 @@ import ExpandableSection from '@cloudscape-design/components/expandable-section'
 import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { Fragment, type ReactNode, useState } from 'react';
+import { failureOf } from '../../../src/base/aws/event-result.ts';
 import { personLabel } from '../../../src/base/aws/person-label.ts';
 import { addressText, INTERNAL_ADDRESS } from '../../../src/base/aws/source-address.ts';
 import type { AliasListEntry } from '../api/kms.ts';
@@ -95,6 +96,63 @@ function Resources({
   );
 }
 
+/** Shows what a call acted on: a person, the items of a batch with their errors, or its resources. */
+function Subjects({
+  event,
+  aliases,
+}: {
+  readonly event: LogEvent;
+  readonly aliases: readonly AliasListEntry[];
+}) {
+  const { Items, MoreItems, AffectedPerson } = event;
+  if (AffectedPerson !== undefined) return <Text>{AffectedPerson}</Text>;
+  if (Items === undefined) return <Resources arns={event.Resources} aliases={aliases} />;
+  // Several versions of one object have the same ARN.
+  const distinct = new Map(Items.map((item) => [`${item.ErrorCode} ${item.Arn}`, item]));
+  return (
+    <Text>
+      {Array.from(distinct, ([id, { Arn, ErrorCode }]) => (
+        <div key={id}>
+          {withoutPrefix(Arn)}
+          {ErrorCode && (
+            <Box variant="small" display="block" color="text-status-error">
+              {ErrorCode}
+            </Box>
+          )}
+        </div>
+      ))}
+      {MoreItems !== undefined && <Box variant="small">and {MoreItems} more</Box>}
+    </Text>
+  );
+}
+
+const ITEM_OUTCOMES = {
+  denied: { type: 'error', label: 'Denied' },
+  failed: { type: 'error', label: 'Failed' },
+  'partly-denied': { type: 'warning', label: 'Partly denied' },
+  'partly-failed': { type: 'warning', label: 'Partly failed' },
+} as const;
+
+function Result(event: LogEvent) {
+  if (event.ItemOutcome !== undefined) {
+    const { type, label } = ITEM_OUTCOMES[event.ItemOutcome];
+    return <StatusIndicator type={type}>{label}</StatusIndicator>;
+  }
+  const failure = failureOf(event);
+  if (failure === undefined)
+    return (
+      <StatusIndicator type={event.DryRun ? 'info' : 'success'}>
+        <Identifier name={event.DryRun ? 'Dry run' : 'Success'} />
+      </StatusIndicator>
+    );
+  return (
+    <StatusIndicator type="error">
+      <Identifier name={failure} />
+      {event.DryRun && ' (dry run)'}
+    </StatusIndicator>
+  );
+}
+
 export const eventColumns = (aliases: readonly AliasListEntry[] = []): readonly Column<LogEvent>[] => [
   {
     header: 'Time',
@@ -107,15 +165,11 @@ export const eventColumns = (aliases: readonly AliasListEntry[] = []): readonly 
   { header: 'Caller', cell: (event) => <Caller {...event} /> },
   {
     header: 'Resource',
-    cell: (event) => <Resources arns={event.Resources} aliases={aliases} />,
+    cell: (event) => <Subjects event={event} aliases={aliases} />,
   },
   {
     header: 'Result',
-    cell: ({ ErrorCode }) => (
-      <StatusIndicator type={ErrorCode ? 'error' : 'success'}>
-        <Identifier name={ErrorCode ?? 'Success'} />
-      </StatusIndicator>
-    ),
+    cell: (event) => <Result {...event} />,
   },
   { header: 'Address', cell: ({ SourceIPAddress }) => originText(SourceIPAddress) },
 ];

@@ -85,7 +85,7 @@ export function isForAccount(statement: Statement, account: string): boolean {
 export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
-  if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
+  if (['ResumeAccount', 'MarkHsmHostLost'].includes(envelope.name)) return input?.dryRun === true;
   // A repeated PromoteServer only completes the first one. It is recognized by not being copied to any
   // account's log.
   return (

@@ -26,8 +26,12 @@ export interface IndexedEntry extends EntryBytes {
 
 export type EventType = 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
 
-/** The statements that allowed a call, or why it was refused. */
-export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
+/**
+ * The statements that allowed a call, or why it was refused. If it was refused only in part, `allowedBy` has
+ * the statements that allowed the rest.
+ */
+export type PolicyDecision =
+  (Refusal & { readonly allowedBy?: Refusal['statements'] }) | Pick<Refusal, 'statements'>;
 
 /**
  * One use of a KMS key: the key's ARN, and the id of its material. For a key in an HSM, `n` numbers the use

@@ -9,6 +9,7 @@ import { laterCallsPath } from '@lockholm/base/files/data-files';
 import { OPERATOR_ACCOUNT } from '@lockholm/base/ids';
 import type { JsonObject } from '@lockholm/base/text/json';
 import type { EncodedEvent } from '@lockholm/platform/audit/contract';
+import { isDryRun, itemOutcomeOf } from '@lockholm/platform/audit/event-outcome';
 
 /** One line of `later-calls.jsonl`. */
 export interface LaterCall extends Pick<Envelope, 'account' | 'time' | 'name' | 'resources'> {
@@ -24,13 +25,16 @@ export interface LaterCallsEnd {
 }
 
 /**
- * Converts an audit event to a `LaterCall`. Returns undefined for reads, failed calls, and the server's
- * events about itself.
+ * Converts an audit event to a `LaterCall`. Returns undefined for calls that changed nothing, and for the
+ * server's events about itself.
  */
 export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): LaterCall | undefined {
-  const { readOnly, errorCode, account, time, name, resources } = parseEnvelope(event);
+  const envelope = parseEnvelope(event);
+  const { readOnly, errorCode, account, time, name, resources } = envelope;
   if (readOnly || errorCode !== undefined) return undefined;
   const body = parseBody(event);
+  const outcome = itemOutcomeOf({ envelope, body });
+  if (isDryRun({ envelope, body }) || outcome === 'denied' || outcome === 'failed') return undefined;
   if (account === OPERATOR_ACCOUNT && body?.userIdentity.type === 'AWSService') return undefined;
   // A tenant's HSM host reads its state with this call for each heartbeat.
   if (name === 'ReportHsmMachine' && body?.requestParameters?.endpoint === undefined) return undefined;

@@ -203,6 +203,11 @@ export interface CallRecord {
   uses: KeyUse[];
   responseElements: JsonObject | null;
   additionalEventData: JsonObject | null;
+  /**
+   * Set once a part of the call has taken effect, before its commit. If the call then fails, its event has
+   * this as `responseElements`, and no `errorCode`.
+   */
+  completedPart?: JsonObject;
 }
 
 /** Commits database writes together with the call's audit event. See platform/database/contract.ts. */

@@ -35,6 +35,8 @@ export interface DecisionExplanation {
   readonly Statements: readonly DecidingStatement[];
   /** The error that was returned, if the request failed. */
   readonly Error?: string;
+  /** Present if objects of a batch were denied. `Resource` is then the first that a policy denied. */
+  readonly DeniedObjects?: { readonly Count: number; readonly Of: number };
 }
 
 /** The name of each kind of policy in AWS's messages. */
@@ -48,7 +50,22 @@ export const policyKindNames: Readonly<Record<string, string>> = {
 };
 
 /** Returns the lines that name the deciding statements, or the policy that lacks a permission. */
-export function reasonsOf({
+export function reasonsOf(explanation: DecisionExplanation): readonly string[] {
+  const { DeniedObjects, Outcome, Resource } = explanation;
+  if (DeniedObjects === undefined) return decisionLines(explanation);
+  const denied = `Denied objects: ${DeniedObjects.Count} of ${DeniedObjects.Of}.`;
+  if (Outcome === 'refused')
+    return [
+      `${denied} The log has the reason for the first that a policy denied.`,
+      ...decisionLines(explanation),
+    ];
+  return [
+    `${denied}${Resource === undefined ? '' : ` One of them is ${Resource}`}`,
+    'The event has no policy decision for them. Object Lock or a KMS key denied them, or Lockholm 0.10 or older wrote the event.',
+  ];
+}
+
+function decisionLines({
   Outcome,
   Action,
   Resource,

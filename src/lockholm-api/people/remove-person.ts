@@ -75,6 +75,7 @@ export const removePerson = operation('RemovePerson', {
       throw validationError('The account knows no such person.');
     if (caller.person && personId(caller.person) === Id)
       throw validationError('Your credentials derive from this person. Ask another administrator.');
+    recordPerson(call, stored.value, DryRun);
     if (Undo) return undo(stored, call, isForAll, DryRun);
     const unknown = Keep.find((id) => !ownKeys().some((key) => key.id === id));
     if (unknown !== undefined)
@@ -86,6 +87,7 @@ export const removePerson = operation('RemovePerson', {
       const latest = await readLatest(rows, Id);
       const removed = { removed: call.time, ...withSessionsEnded(latest.value) };
       await call.commitStep(personTable.update(latest, removed));
+      call.record.completedPart = { person: inEvent(latest.value) };
       stored = await readLatest(rows, Id);
       found = await search();
       await authorizeRevocation(parts, call, dueKeys().slice(0, MAX_KEYS));
@@ -126,6 +128,13 @@ export const removePerson = operation('RemovePerson', {
   },
 });
 
+/** Names the person in the audit event, also in that of a dry run. */
+function recordPerson({ record, time }: ServiceCall, row: PersonRow, isDryRun: boolean): void {
+  record.responseElements = { person: inEvent(row) };
+  // After a conflict, the call runs again, and finds the mark that its first attempt has committed.
+  if (!isDryRun && row.removed === time) record.completedPart = record.responseElements;
+}
+
 /** Reads the row from the database and not from the cache, which may lag behind another node. */
 const readLatest = async (rows: Rows, id: string): Promise<Stored<PersonRow>> =>
   assertDefined((await rows.getTogether([[personTable, id]]))[0], 'person');
@@ -134,10 +143,7 @@ async function undo(stored: Stored<PersonRow>, call: ServiceCall, isForAll: bool
   if (!isForAll)
     throw validationError('Only the account that sign-in-account names can let a person sign in again.');
   const { removed, ...row } = stored.value;
-  if (removed !== undefined && !isDryRun) {
-    call.record.responseElements = { person: inEvent(row) };
-    await call.commit(personTable.update(stored, row));
-  }
+  if (removed !== undefined && !isDryRun) await call.commit(personTable.update(stored, row));
   return {
     Person: summaryOf(stored.id, isDryRun ? stored.value : row),
     Keys: [],

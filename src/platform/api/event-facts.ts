@@ -8,8 +8,11 @@ import type { EventFacts } from '../audit/contract.ts';
 import { OPERATOR_SERVICE } from '../auth/authorizer.ts';
 import type { PipelineCall } from './call.ts';
 
-/** Returns the contents of a call's audit event. With `error`, the event records a failure. */
-export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts {
+/**
+ * Returns the contents of a call's audit event. With `error`, the event records a failure. `code` is the
+ * error's code as the client receives it.
+ */
+export function eventFacts(call: PipelineCall, error?: ServiceError, code?: string): EventFacts {
   const { service, operation } = call.bound;
   const { record } = call;
   const facts = {
@@ -41,8 +44,13 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
         : record.additionalEventData,
   };
   if (error === undefined) return facts;
-  const { code, wireMessage } = error;
-  return { ...facts, errorCode: code, ...(wireMessage === undefined ? {} : { errorMessage: wireMessage }) };
+  const errorCode = code ?? error.code;
+  if (record.completedPart !== undefined) {
+    const additionalEventData = { ...facts.additionalEventData, stoppedBy: errorCode };
+    return { ...facts, responseElements: record.completedPart, additionalEventData };
+  }
+  const { wireMessage } = error;
+  return { ...facts, errorCode, ...(wireMessage === undefined ? {} : { errorMessage: wireMessage }) };
 }
 
 /**
@@ -56,9 +64,10 @@ function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError
   return [...accounts].filter((owner) => owner !== '' && owner !== account);
 }
 
-function decisionOf({ allowedBy, refusal }: CallRecord, error?: ServiceError): EventFacts['decision'] {
-  // Report a refusal only if the call failed. A call can succeed even though access to some of its objects
-  // was refused.
+function decisionOf(record: CallRecord, error?: ServiceError): EventFacts['decision'] {
+  const { allowedBy, refusal } = record;
   if (refusal !== undefined && error !== undefined) return refusal;
+  // A call that succeeds has a refusal only if some of its objects were refused.
+  if (refusal !== undefined && record.additionalEventData?.refused) return { ...refusal, allowedBy };
   return allowedBy.length === 0 ? undefined : { statements: allowedBy };
 }

@@ -373,10 +373,7 @@ export class Pipeline {
     }
     try {
       // A committed change took effect, so the audit log must record its success.
-      await this.#append(
-        call,
-        call.committed ?? this.#parts.encodeEvent({ ...eventFacts(call, error), errorCode: code }),
-      );
+      await this.#append(call, call.committed ?? this.#parts.encodeEvent(eventFacts(call, error, code)));
     } catch (unwritten) {
       return toServiceError(unwritten, call.bound.faults);
     }

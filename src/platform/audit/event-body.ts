@@ -61,30 +61,34 @@ export function bodyText(facts: EventFacts, overflow: Overflow | undefined): str
 }
 
 /**
- * If the list `objects` makes `additionalEventData` too large, splits that data into numbered parts. Each
- * part becomes a separate event. Returns undefined if one event is enough.
+ * If the lists `objects` and `failedObjects` make `additionalEventData` too large, splits that data into
+ * numbered parts. Each part becomes a separate event. Returns undefined if one event is enough.
  */
 export function splitObjects({
   additionalEventData: data,
   errorCode,
 }: EventFacts): readonly JsonObject[] | undefined {
-  if (data === null || !Array.isArray(data.objects) || errorCode !== undefined) return undefined;
+  if (data === null || errorCode !== undefined) return undefined;
+  if (data.objects === undefined && data.failedObjects === undefined) return undefined;
+  const names = ['failedObjects', 'objects'].filter((name) => Array.isArray(data[name]));
+  const emptyLists = (): Record<string, Json[]> => Object.fromEntries(names.map((name) => [name, []]));
+  const items = names.flatMap((name) => (data[name] as readonly Json[]).map((item) => ({ name, item })));
   const sizeOf = (value: Json): number => Buffer.byteLength(JSON.stringify(value));
-  const most = data.objects.length;
-  const capacity = ADDITIONAL_MAX - sizeOf({ ...data, objects: [], part: most, parts: most });
-  const lists: Json[][] = [];
+  const most = items.length;
+  const capacity = ADDITIONAL_MAX - sizeOf({ ...data, ...emptyLists(), part: most, parts: most });
+  const parts: Record<string, Json[]>[] = [];
   let left = 0;
-  for (const object of data.objects) {
-    const size = sizeOf(object) + 1;
+  for (const { name, item } of items) {
+    const size = sizeOf(item) + 1;
     if (size > left) {
-      lists.push([]);
+      parts.push(emptyLists());
       left = capacity;
     }
-    lists.at(-1)?.push(object);
+    parts.at(-1)?.[name]?.push(item);
     left -= size;
   }
-  if (lists.length <= 1) return undefined;
-  return lists.map((objects, i) => ({ ...data, objects, part: i + 1, parts: lists.length }));
+  if (parts.length <= 1) return undefined;
+  return parts.map((lists, i) => ({ ...data, ...lists, part: i + 1, parts: parts.length }));
 }
 
 /**

@@ -118,7 +118,9 @@ function withoutNames(facts: EventFacts): EventFacts {
  * Keeps only the owner's own statements and grants, because the caller's policies are private to its account.
  */
 function decisionForOwner({ decision }: EventFacts): Pick<EventFacts, 'decision'> | undefined {
-  return decision && { decision: { statements: decision.statements.filter(({ kind }) => OWNERS.has(kind)) } };
+  if (decision === undefined) return undefined;
+  const statements = ('missing' in decision && decision.allowedBy) || decision.statements;
+  return { decision: { statements: statements.filter(({ kind }) => OWNERS.has(kind)) } };
 }
 /** The kinds of policy statement that belong to the resource's owner. */
 const OWNERS: ReadonlySet<string> = new Set(['resource', 'grant']);

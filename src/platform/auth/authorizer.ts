@@ -16,15 +16,23 @@ export interface Authorizer {
   authorize(call: Call<never>, target: Target): void | Promise<void>;
 }
 
-/** Checks a permission that the call can do without. A denial is not recorded as the call's refusal. */
-export async function isAllowed(authorizer: Authorizer, call: Call<never>, target: Target): Promise<boolean> {
+/**
+ * Checks a permission that the call can do without. A denial is recorded as the call's refusal only if the
+ * permission is `required` for one of the call's items.
+ */
+export async function isAllowed(
+  authorizer: Authorizer,
+  call: Call<never>,
+  target: Target,
+  need?: 'required',
+): Promise<boolean> {
   const { refusal } = call.record;
   try {
     await authorizer.authorize(call, target);
     return true;
   } catch (error) {
     if (!(error instanceof ServiceError && error.code === 'AccessDeniedException')) throw error;
-    call.record.refusal = refusal;
+    if (need === undefined) call.record.refusal = refusal;
     return false;
   }
 }

@@ -7,12 +7,12 @@ import {
   type XmlElement,
   type XmlNode,
 } from '@lockholm/platform/api/rest-xml/xml';
-import type { S3Call } from '../dependencies.ts';
 import { accessDenied, noSuchVersion } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { checkKey, type ObjectName } from '../model/names.ts';
+import { type FailedObject, recordFailedObjects } from '../model/objects/failed-objects.ts';
 import { type Removal, type RemovalOutcome, removeObjects } from '../model/objects/remove.ts';
 import { isVersionId } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
@@ -24,6 +24,11 @@ interface Input {
   readonly quiet: boolean;
 }
 const MAX_OBJECTS = 1000;
+/**
+ * Limits the names in the event of a call for which every object was denied. Otherwise a caller without any
+ * permission could write a megabyte to the audit log with each call.
+ */
+const MAX_DENIED_BYTES = 4096;
 
 /** S3 API reference, "DeleteObjects". All deletions are committed together. */
 export const deleteObjects = operation<Input>('DeleteObjects', {
@@ -56,7 +61,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
     for (const removal of removals) {
       await call.budget.nextItem();
       for (const action of conditionActions(removal, removal.version))
-        if (!refused.has(removal) && !(await may(action, removal)))
+        if (!refused.has(removal) && !(await may(action, removal, 'required')))
           refused.set(removal, accessDenied('Access Denied'));
       if (refused.has(removal)) continue;
       const { key, version } = removal;
@@ -64,20 +69,29 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
       else if (wantsBypass(head)) accepted.push({ ...removal, bypasses: await may(BYPASS_ACTION, removal) });
       else accepted.push(removal);
     }
-    recordRefusals(refused, call);
-    const removed = await removeObjects(assertDefined(bucket, 'bucket'), accepted, call, s3);
-    const outcomes = mergeOutcomes(removals, refused, malformed, removed);
-    return { xml: ['DeleteResult', deleteResult(removals, outcomes, quiet)] };
+    const merge = (attempted: readonly RemovalOutcome[]) =>
+      mergeOutcomes(removals, refused, malformed, attempted);
+    const maxBytes = refused.size === removals.length ? MAX_DENIED_BYTES : undefined;
+    const removed = await removeObjects(assertDefined(bucket, 'bucket'), accepted, call, s3, (attempted) =>
+      recordFailedObjects(call, failuresOf(removals, merge(attempted)), removals.length, maxBytes),
+    );
+    return { xml: ['DeleteResult', deleteResult(removals, merge(removed), quiet)] };
   },
 });
 
 /** The objects whose removal was not attempted, each with its error. */
 type Rejections = ReadonlyMap<ObjectName, ServiceError>;
 
-/** Records the denials in the audit event, because the call succeeds even if every object is denied. */
-function recordRefusals(refused: Rejections, { record }: S3Call): void {
-  const [first] = refused.keys();
-  if (first) record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
+function failuresOf(
+  removals: readonly Removal[],
+  outcomes: readonly (RemovalOutcome | undefined)[],
+): readonly FailedObject[] {
+  return removals.flatMap(({ key, version }, i) => {
+    const outcome = outcomes[i];
+    // A malformed version id can have any length, so it is left out.
+    const versionId = version !== undefined && isVersionId(version) ? version : undefined;
+    return outcome instanceof ServiceError ? { key, versionId, errorCode: outcome.code } : [];
+  });
 }
 
 /** Returns the outcome of each removal, in order. `attempted` has those of the accepted removals. */

@@ -66,10 +66,10 @@ export function copySourceTarget(
 
 /** Returns the function with which an operation tests a permission other than the request's `target`. */
 export function createPermissionTest(scope: RequestScope, target: Target): S3Target['may'] {
-  return (action, object = scope.object) => {
+  return (action, object = scope.object, need?: 'required') => {
     const resource = object.key === '' ? target.resource : objectArn(scope.bucketName, object.key);
     const conditions = conditionsFor(scope, action, object);
-    return isAllowed(scope.s3.authorizer, scope.call, { ...target, action, resource, conditions });
+    return isAllowed(scope.s3.authorizer, scope.call, { ...target, action, resource, conditions }, need);
   };
 }
 

@@ -3,7 +3,8 @@
 import { parseBody } from '@lockholm/audit-verifier/log/entry';
 import { asWord } from '@lockholm/base/text/printable';
 import { parsePerson } from '@lockholm/custody-rules/person-name';
-import { type EventSummary, personIn } from '@lockholm/platform/audit/event-summary';
+import { personIn } from '@lockholm/platform/audit/event-caller';
+import type { EventSummary } from '@lockholm/platform/audit/event-summary';
 import { type Criteria, createFilter } from '@lockholm/platform/audit/search/filter';
 import { callersOf, isSameName } from '@lockholm/platform/audit/search/names';
 import { personId } from '@lockholm/platform/auth/people';

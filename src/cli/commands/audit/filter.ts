@@ -1,8 +1,10 @@
 /** Builds the operator's search of the audit log from options such as `--key`, `--who` and `--since`. */
 
+import type { ParsedEvent } from '@lockholm/audit-verifier/log/entry';
 import { parseKeyId } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
+import { type EventSummary, summarize } from '@lockholm/platform/audit/event-summary';
 import { type Criteria, createFilter, eventNameOf, LazyEvent } from '@lockholm/platform/audit/search/filter';
 import { Failure } from '../../terminal/failure.ts';
 import { callerCriteria } from './callers.ts';
@@ -23,6 +25,8 @@ export interface FilterOptions extends PeriodOptions {
 
 export interface Filter extends Search {
   readonly log: SearchableLog;
+  /** Summarizes an event. Of a batch, the summary covers only the objects that are searched for. */
+  summarize(event: ParsedEvent): EventSummary;
   /**
    * Call this if nothing matched. Rejects with a Failure if the key, account or event name is not in the log
    * at all.
@@ -57,7 +61,15 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
     return (since ?? time) <= time && time <= (until ?? time) && filter.matches(parsed, entry.index);
   };
   const { terms } = filter;
-  return { log, since, until, terms, matches, requireKnown: () => requireKnown(log, options, criteria) };
+  return {
+    log,
+    since,
+    until,
+    terms,
+    matches,
+    summarize: (parsed) => summarize(parsed, resource?.inBatch?.matches),
+    requireKnown: () => requireKnown(log, options, criteria),
+  };
 }
 
 async function requireKnown(

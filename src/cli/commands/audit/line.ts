@@ -3,6 +3,7 @@
  * id.
  */
 
+import { resultOf } from '@lockholm/base/aws/event-result';
 import { personLabel } from '@lockholm/base/aws/person-label';
 import { addressText } from '@lockholm/base/aws/source-address';
 import { asWord, printable } from '@lockholm/base/text/printable';
@@ -15,12 +16,31 @@ export function eventLine(event: EventSummary): string {
     event.Account,
     event.Region,
     asWord(event.Name).padEnd(20),
-    (event.ErrorCode ?? 'ok').padEnd(4),
-    event.Resources.map((arn) => asWord(shortArn(arn, event.Region))).join(',') || '-',
+    (resultOf(event) ?? 'ok').padEnd(4),
+    subjectsOf(event).join(',') || '-',
     `${asWord(event.Principal)} ${addressText(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
     event.EventId,
   ];
   return parts.map(printable).join('  ');
+}
+
+/** Returns what the call acted on. A failed item of a batch is followed by its error code. */
+function subjectsOf({
+  Resources,
+  Items,
+  MoreItems,
+  AffectedPerson,
+  Region,
+}: EventSummary): readonly string[] {
+  if (AffectedPerson !== undefined) return [asWord(AffectedPerson)];
+  if (Items === undefined) return Resources.map((arn) => asWord(shortArn(arn, Region)));
+  const named = Items.map(({ Arn, ErrorCode }) => {
+    const name = asWord(shortArn(Arn, Region));
+    // A name that ends in parentheses is quoted, so that it cannot pass for a failure.
+    const quoted = name.endsWith(')') ? JSON.stringify(name) : name;
+    return ErrorCode === undefined ? quoted : `${quoted}(${ErrorCode})`;
+  });
+  return MoreItems === undefined ? named : [...named, `+${MoreItems}`];
 }
 
 /** Describes the origin of a caller's credentials: a person's sign-in or access key, or the operator. */

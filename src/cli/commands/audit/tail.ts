@@ -10,7 +10,6 @@ import type { LogEvent } from '@lockholm/base/aws/shapes/lockholm';
 import { printableJson } from '@lockholm/base/text/printable';
 import { toCloudTrail } from '@lockholm/platform/audit/cloudtrail';
 import { type JournalEntry, JournalError } from '@lockholm/platform/audit/contract';
-import { summarize } from '@lockholm/platform/audit/event-summary';
 import { isRowsChanged } from '@lockholm/platform/audit/fresh-rows/entries';
 import { type Command, Option } from 'commander';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -99,16 +98,16 @@ async function tailAsOperator(
   interrupt: AbortSignal,
 ): Promise<number> {
   const { data, cursor, follow = false } = options;
+  const filter = await makeFilter(data, options, Date.now());
   const show = (entry: JournalEntry) =>
-    options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
+    options.json ? printableJson(toCloudTrail(entry)) : eventLine(filter.summarize(parseEvent(entry)));
   const watch = warnIfSeveralPeople(options.who);
   let printed = 0;
   const print = async (entry: JournalEntry): Promise<void> => {
     printed += 1;
-    if (options.who !== undefined) watch(summarize(parseEvent(entry)));
+    if (options.who !== undefined) watch(filter.summarize(parseEvent(entry)));
     await writeLine(out, show(entry));
   };
-  const filter = await makeFilter(data, options, Date.now());
   if (cursor !== undefined) {
     const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
     await readFromCursor({ data, path: cursor, follow, interrupt, handle, flush: () => flush(out) });

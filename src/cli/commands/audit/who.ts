@@ -1,13 +1,13 @@
 /** `lockholm audit who`: summarizes from the audit log who used a key, bucket or object. */
 
 import { parseEvent } from '@lockholm/audit-verifier/log/entry';
+import { operationLabel } from '@lockholm/base/aws/event-result';
 import type { EventCount, PersonVia } from '@lockholm/base/aws/shapes/lockholm';
 import { addressText } from '@lockholm/base/aws/source-address';
 import { asWord, unpadded } from '@lockholm/base/text/printable';
 import { PERSON_HELP, parsePerson } from '@lockholm/custody-rules/person-name';
 import { SUBJECT_HELP } from '@lockholm/custody-rules/subject-name';
 import { isOwnerCopy } from '@lockholm/platform/audit/contract';
-import { summarize } from '@lockholm/platform/audit/event-summary';
 import type { Command } from 'commander';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
@@ -38,7 +38,7 @@ interface User {
   readonly PersonVia?: PersonVia;
   readonly SourceIPAddress: string;
   Calls: number;
-  /** Numbers of calls by operation; failed calls are counted by error. */
+  /** Numbers of calls by operation; failed calls and dry runs are counted by their result. */
   readonly Operations: Record<string, number>;
   First: string;
   Last: string;
@@ -142,7 +142,7 @@ async function* callsInFolder(options: WhoOptions): AsyncGenerator<EventCount> {
   for await (const entry of filter.log.find(filter)) {
     const parsed = parseEvent(entry);
     if (isOwnerCopy(parsed.envelope)) continue;
-    const event = summarize(parsed);
+    const event = filter.summarize(parsed);
     isEmpty = false;
     yield { ...event, Count: 1, First: event.Time, Last: event.Time };
   }
@@ -158,8 +158,6 @@ function count(calls: EventCount, users: Map<string, User>): void {
     Person,
     PersonSubject,
     PersonVia,
-    Name,
-    ErrorCode,
     Count,
   } = calls;
   const First = new Date(calls.First).toISOString();
@@ -179,7 +177,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
     First,
     Last,
   });
-  const operation = ErrorCode === undefined ? Name : `${Name} (${ErrorCode})`;
+  const operation = operationLabel(calls);
   user.Calls += Count;
   user.Operations[operation] = (user.Operations[operation] ?? 0) + Count;
   // Concurrent calls can be logged out of time order.

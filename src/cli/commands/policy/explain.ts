@@ -3,12 +3,13 @@
  * it.
  */
 
-import { parseEnvelope, parseEvent } from '@lockholm/audit-verifier/log/entry';
+import { parseEvent } from '@lockholm/audit-verifier/log/entry';
 import { type DecisionExplanation, reasonsOf } from '@lockholm/base/aws/decision-text';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
 import { explainDecision, matchPrinted, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
-import { createFilter } from '@lockholm/platform/audit/search/filter';
+import { hasFailed } from '@lockholm/platform/audit/event-outcome';
+import { createFilter, LazyEvent } from '@lockholm/platform/audit/search/filter';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -50,13 +51,14 @@ async function findRequest(data: string, request = ''): Promise<DecisionExplanat
   const wanted = requestIdIn(request);
   const isWanted = matchPrinted(wanted);
   const matches = (entry: JournalEntry): boolean => {
-    const envelope = parseEnvelope(entry);
+    const event = new LazyEvent(entry);
+    const { envelope } = event;
     // A cross-account request is logged twice. Use the event in the caller's account.
     if (isOwnerCopy(envelope)) return false;
     if (envelope.id === wanted || envelope.requestId === wanted) return true;
-    if (envelope.errorCode === undefined) return false;
-    const event = parseEvent(entry);
-    return isWanted(event) && explainDecision(event).Outcome === 'refused';
+    if (!hasFailed(event) || !isWanted(event)) return false;
+    const { Outcome, DeniedObjects } = explainDecision(event);
+    return Outcome === 'refused' || DeniedObjects !== undefined;
   };
   // Only an id can name a request that succeeded.
   const { terms } = createFilter(wanted === '' ? { Failed: true } : {});

@@ -7,6 +7,7 @@ import { parseKeyId } from '@lockholm/base/ids';
 import { isPerson, type Person } from '@lockholm/custody-rules/person-name';
 import { isStoredAt } from '@lockholm/custody-rules/subject-name';
 import { lowerCase } from '@lockholm/policy/pattern';
+import type { ObjectTest } from '../event-outcome.ts';
 import { KEY_ID_START, keyIdIn, lastPartOf, termOf } from './terms.ts';
 
 export interface NameMatcher {
@@ -14,12 +15,26 @@ export interface NameMatcher {
   readonly terms: readonly string[] | undefined;
   /** Tests the ARN of a resource or caller in the entry at `index`. */
   matches(arn: string, index: number): boolean;
+  /**
+   * Set if the name can be that of an object in a batch. The event of a batch has no terms for its objects,
+   * but MUST have one of `bucketTerms`.
+   */
+  readonly inBatch?: { readonly bucketTerms: readonly string[]; readonly matches: ObjectTest } | undefined;
 }
 
-export const anyOf = (...matchers: readonly NameMatcher[]): NameMatcher => ({
-  terms: matchers.every(({ terms }) => terms) ? matchers.flatMap(({ terms = [] }) => terms) : undefined,
-  matches: (arn, index) => matchers.some((matcher) => matcher.matches(arn, index)),
-});
+export function anyOf(...matchers: readonly NameMatcher[]): NameMatcher {
+  const inBatch = matchers.flatMap((matcher) => matcher.inBatch ?? []);
+  return {
+    terms: matchers.every(({ terms }) => terms) ? matchers.flatMap(({ terms = [] }) => terms) : undefined,
+    matches: (arn, index) => matchers.some((matcher) => matcher.matches(arn, index)),
+    ...(inBatch.length > 0 && {
+      inBatch: {
+        bucketTerms: inBatch.flatMap(({ bucketTerms }) => bucketTerms),
+        matches: (arn) => inBatch.some(({ matches }) => matches(arn)),
+      },
+    }),
+  };
+}
 
 /**
  * Compares two names, ignoring ASCII case only. Unicode's rules would equate other letters, such as U+212A,
@@ -56,9 +71,12 @@ export const iamResourceNamed = (name: string): NameMatcher => ({
 export function storedAt(path: string): NameMatcher {
   const isFolder = path.endsWith('/');
   const [bucket = ''] = path.split('/');
+  const matches: ObjectTest = (arn) =>
+    isStoredAt(arn, path) || (isFolder && arn.startsWith(`arn:aws:s3:::${path}`));
   return {
     terms: [termOf('resource', isFolder || path === bucket ? bucket : lastPartOf(path))],
-    matches: (arn) => isStoredAt(arn, path) || (isFolder && arn.startsWith(`arn:aws:s3:::${path}`)),
+    matches,
+    inBatch: path === bucket ? undefined : { bucketTerms: [termOf('resource', bucket)], matches },
   };
 }
 

@@ -9,7 +9,7 @@
 import { hash } from 'node:crypto';
 import type { Body } from '@lockholm/audit-verifier/log/entry';
 import { accountInArn } from '@lockholm/base/ids';
-import { personIn, principalIn } from '../event-summary.ts';
+import { personIn, principalIn } from '../event-caller.ts';
 import { personId } from '../person-id.ts';
 
 /** The characters of a term. They encode 24 bits, so about one block in a million matches by chance. */

@@ -13,12 +13,17 @@ import { accountInArn } from '@lockholm/base/ids';
 import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
 import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import { type AccountLog, isOwnerCopy } from '../contract.ts';
+import { deniedObjectsOf } from '../decision-explanation.ts';
+import { FAILS_IN_PART } from '../event-outcome.ts';
 
 /** The limits of one search. Entries are stored in blocks of at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
 /** A refusal is searched for only this long after its request arrived. */
 export const REFUSAL_WINDOW_MS = 3_600_000;
+
+/** The envelope of a call that failed, wholly or in part, contains one of these texts. */
+const FAILURE_MARKS = ['"errorCode":', ...FAILS_IN_PART.map((name) => `"name":"${name}"`)];
 
 interface TimedLog extends AccountLog {
   /** Returns an index before which all events are older than `time`. */
@@ -52,7 +57,8 @@ async function* failedCalls(log: TimedLog, account: string, since: number): Asyn
     if (entry === undefined) blocks += 1;
     else entries += 1;
     if (blocks > SEARCH_BLOCKS || entries > SEARCH_ENTRIES) return;
-    if (entry !== undefined && envelopeIncludes(entry, '"errorCode":')) yield parseEvent(entry);
+    if (entry !== undefined && FAILURE_MARKS.some((mark) => envelopeIncludes(entry, mark)))
+      yield parseEvent(entry);
     await yieldIfDue();
   }
 }
@@ -69,7 +75,11 @@ async function findRefusal(calls: AsyncIterable<ParsedEvent>, id: string): Promi
     if (isOwnerCopy(envelope)) continue;
     if (envelope.requestId === id || envelope.id === id)
       return isVisibleRefusal(call) ? call : byMessage.get(body?.errorMessage);
-    if (body?.userIdentity.invokedBy !== undefined && isVisibleRefusal(call))
+    if (
+      body?.errorMessage !== undefined &&
+      body.userIdentity.invokedBy !== undefined &&
+      isVisibleRefusal(call)
+    )
       byMessage.set(body.errorMessage, call);
   }
   return undefined;
@@ -81,6 +91,10 @@ export function isVisibleRefusal({ envelope, body }: ParsedEvent): boolean {
   if (decision === undefined || !('missing' in decision)) return false;
   return !isOwnerCopy(envelope) && mayKnow(envelope.account, decision);
 }
+
+/** Like `isVisibleRefusal`, but includes the account's batches with denials whose reason is not recorded. */
+export const isVisibleDenial = (event: ParsedEvent): boolean =>
+  isVisibleRefusal(event) || (!isOwnerCopy(event.envelope) && deniedObjectsOf(event) !== undefined);
 
 /**
  * Whether the reason for a refusal reveals nothing about another account. Callers must not learn whether

@@ -41,12 +41,16 @@ export interface Removed {
 /** What a removal did, or the error that prevented it. */
 export type RemovalOutcome = Removed | ServiceError;
 
-/** Returns the outcome of each removal, in order. An unconditional removal of a missing object succeeds. */
+/**
+ * Returns the outcome of each removal, in order. An unconditional removal of a missing object succeeds.
+ * `beforeCommit` receives the same outcomes, while it can still add to the call's audit event.
+ */
 export async function removeObjects(
   bucket: StoredBucket,
   removals: readonly Removal[],
   call: S3Call,
   s3: S3,
+  beforeCommit?: (outcomes: readonly RemovalOutcome[]) => void,
 ): Promise<readonly RemovalOutcome[]> {
   const byKey = Map.groupBy(removals, ({ key }) => key);
   const outcomes = new Map<Removal, RemovalOutcome>();
@@ -59,8 +63,10 @@ export async function removeObjects(
     ...call.record.additionalEventData,
     objects: listRemoved(removals, outcomes, changed),
   };
+  const inOrder = removals.map((removal) => outcomes.get(removal) ?? {});
+  beforeCommit?.(inOrder);
   if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
-  return removals.map((removal) => outcomes.get(removal) ?? {});
+  return inOrder;
 }
 
 /**

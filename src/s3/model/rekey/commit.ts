@@ -50,7 +50,7 @@ export async function commitReplacements(
   const changes = replacements.map(({ change }) => change);
   const before = call.record.additionalEventData;
   const objects = replacements.map(({ name }) => name);
-  call.record.additionalEventData = { materials: [...distinct.values()], objects };
+  call.record.additionalEventData = { ...before, materials: [...distinct.values()], objects };
   try {
     await call.commit(joinChanges(bucketTable.expect(bucket), changes, adoptions));
   } catch (error) {

@@ -6,7 +6,9 @@
 import { ServiceError } from '@lockholm/base/errors';
 import { isMissingFile } from '@lockholm/base/files/missing-files';
 import { QuotaError } from '@lockholm/platform/api/limits';
+import type { S3Call } from '../../dependencies.ts';
 import { AlteredObject, MissingObject } from '../../envelope/object-errors.ts';
+import { recordFailedObjects } from '../objects/failed-objects.ts';
 
 /**
  * The reason why one item cannot be re-encrypted. The message is shown to the caller. It MUST NOT vary
@@ -15,11 +17,14 @@ import { AlteredObject, MissingObject } from '../../envelope/object-errors.ts';
  */
 export class Obstacle extends Error {
   override readonly name = 'Obstacle';
+  /** The error code in the audit event. */
+  readonly code: string;
   /** When the obstacle ends, in milliseconds since the epoch, if that is known. */
   readonly until: number | undefined;
 
-  constructor(message: string, until?: number) {
+  constructor(code: string, message: string, until?: number) {
     super(message);
+    this.code = code;
     this.until = until;
   }
 }
@@ -33,12 +38,15 @@ const MORE_SPACE: Readonly<Record<QuotaError['code'], string>> = {
 export function toObstacle(error: unknown): Obstacle {
   if (error instanceof Obstacle) return error;
   if (error instanceof AlteredObject || error instanceof MissingObject || isMissingFile(error))
-    return new Obstacle('Its content is damaged or missing. Ask the operator to restore it from a backup.');
+    return new Obstacle(
+      'DamagedContent',
+      'Its content is damaged or missing. Ask the operator to restore it from a backup.',
+    );
   // Use a fixed message. The error's own message has the account's usage, which differs from one version to
   // the next.
   if (error instanceof QuotaError)
-    return new Obstacle(`There is no space for a copy of it. ${MORE_SPACE[error.code]}`);
-  if (error instanceof ServiceError) return new Obstacle(error.wireMessage ?? error.code);
+    return new Obstacle('NoSpace', `There is no space for a copy of it. ${MORE_SPACE[error.code]}`);
+  if (error instanceof ServiceError) return new Obstacle(error.code, error.wireMessage ?? error.code);
   throw error;
 }
 
@@ -53,4 +61,12 @@ export interface Result {
   readonly versionId?: string;
   readonly uploadId?: string;
   readonly outcome: Outcome;
+}
+
+/** Records the obstacles among `results` in the audit event. `committing` counts the items in its commit. */
+export function recordObstacles(call: S3Call, results: readonly Result[], committing: number): void {
+  const failures = results.flatMap(({ outcome, ...name }) =>
+    outcome instanceof Obstacle ? { ...name, errorCode: outcome.code } : [],
+  );
+  recordFailedObjects(call, failures, failures.length + committing);
 }

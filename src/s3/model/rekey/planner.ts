@@ -86,7 +86,10 @@ export class Planner {
   async plan(candidate: Candidate): Promise<Destination | undefined> {
     if (candidate.wrap.by === 'customer') {
       if (this.#rekey.keyId === undefined) return undefined;
-      throw new Obstacle('It is under a customer-provided key (SSE-C). Copy it with that key.');
+      throw new Obstacle(
+        'CustomerProvidedKey',
+        'It is under a customer-provided key (SSE-C). Copy it with that key.',
+      );
     }
     const destination = await this.#destinationOf(candidate);
     if (!candidate.isKeyStolen && (await this.#isAt(candidate, destination))) return undefined;
@@ -119,7 +122,10 @@ export class Planner {
       (await s3.keys.currentMaterial(call, keyId, encryptionContextWithArn(arn, head.context)));
     this.#materials.set(keyId, material);
     if (material.isSuperseded)
-      throw new Obstacle('The key’s newest material is not in the backup yet. Run this again once it is.');
+      throw new Obstacle(
+        'BackupNotReady',
+        'The key’s newest material is not in the backup yet. Run this again once it is.',
+      );
     const algorithm = wrap.by === 'kms' && wrap.outer !== undefined ? 'aws:kms:dsse' : 'aws:kms';
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
   }
@@ -144,14 +150,18 @@ export class Planner {
     const { key, version, head } = candidate;
     const tags = head.tags ?? {};
     const facts = { key, version, tags, encryption: encryptionConditions(encryption) };
-    const { bucket, may } = this.#rekey;
+    const { bucket } = this.#rekey;
+    const may: Rekey['may'] = (action, object) => this.#rekey.may(action, object, 'required');
     if (!(await may('s3:RekeyObjects', facts))) throw lacks('s3:RekeyObjects');
     if (!isAnotherKey(candidate.wrap, material)) return;
     for (const action of actionsToMove(candidate, bucket))
       if (!(await may(action, { key, version, tags }))) throw lacks(action);
     // Bucket policies enforce a particular KMS key through conditions on s3:PutObject.
     if (!(await may('s3:PutObject', { ...facts, version: undefined, newTags: tags })))
-      throw new Obstacle('You may not upload it under that key (s3:PutObject). Check the bucket policy.');
+      throw new Obstacle(
+        'AccessDenied',
+        'You may not upload it under that key (s3:PutObject). Check the bucket policy.',
+      );
     if (!(await may('s3:PutEncryptionConfiguration'))) throw lacks('s3:PutEncryptionConfiguration');
     await this.#checkLock(candidate);
   }
@@ -162,10 +172,18 @@ export class Planner {
     if (lock === undefined) return;
     if (!(await isLocked(candidate, await may(BYPASS_ACTION, { key, version }), s3))) return;
     if (candidate.isUpload)
-      throw new Obstacle('It will be locked once it is complete. Abort it, and upload it under the new key.');
-    if (lock.hold) throw new Obstacle('It can move to another key once its legal hold is lifted.');
+      throw new Obstacle(
+        'ObjectLocked',
+        'It will be locked once it is complete. Abort it, and upload it under the new key.',
+      );
+    if (lock.hold)
+      throw new Obstacle('ObjectLocked', 'It can move to another key once its legal hold is lifted.');
     const bypass = lock.retention?.mode === 'GOVERNANCE' ? `, or with ${BYPASS_ACTION}` : '';
-    throw new Obstacle(`It can move to another key when its retention ends${bypass}.`, lock.retention?.until);
+    throw new Obstacle(
+      'ObjectLocked',
+      `It can move to another key when its retention ends${bypass}.`,
+      lock.retention?.until,
+    );
   }
 }
 
@@ -184,4 +202,5 @@ function actionsToMove({ isUpload }: Candidate, { value }: StoredBucket): readon
   return isUpload ? [...onVersion, 's3:AbortMultipartUpload'] : onVersion;
 }
 
-const lacks = (action: S3Action): Obstacle => new Obstacle(`You need the permission ${action} for it.`);
+const lacks = (action: S3Action): Obstacle =>
+  new Obstacle('AccessDenied', `You need the permission ${action} for it.`);

@@ -40,7 +40,7 @@ import { bucketKeyOf } from '../stored-object.ts';
 import { requireBackupSpace } from '../writing/bulk-work.ts';
 import { commitReplacements } from './commit.ts';
 import { NewContent, type ObjectKeyPair } from './new-content.ts';
-import { type Outcome, type Result, toObstacle } from './obstacle.ts';
+import { type Outcome, type Result, recordObstacles, toObstacle } from './obstacle.ts';
 import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
 
 /** The maximum number of uploads that one call examines. */
@@ -71,10 +71,14 @@ export async function rekeyUploads(rekey: Rekey, after: string) {
     if (isExact ? key !== prefix : !key.startsWith(prefix)) continue;
     const plan = await planUpload(upload, key, planner, rekey).catch(toObstacle);
     const isPlanned = plan !== 'unchanged' && 'destination' in plan;
+    if (isPlanned) recordObstacles(call, results, 1);
     const outcome = isPlanned ? await rekeyUpload(plan, planner, rekey) : plan;
     results.push({ key, uploadId, outcome });
-    if (isPlanned) return { results, next: name };
+    if (!isPlanned) continue;
+    if (outcome !== 'rekeyed') recordObstacles(call, results, 0);
+    return { results, next: name };
   }
+  recordObstacles(call, results, 0);
   return { results, next: page[MAX_ROWS - 1]?.id.slice(start.length) };
 }
 

@@ -27,7 +27,7 @@ import { backupNotReady } from '../writing/bulk-work.ts';
 import type { SealedContent } from '../writing/write.ts';
 import { commitReplacements, type Replacement } from './commit.ts';
 import { NewContent } from './new-content.ts';
-import { type Outcome, type Result, toObstacle } from './obstacle.ts';
+import { type Outcome, type Result, recordObstacles, toObstacle } from './obstacle.ts';
 import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
 
 /**
@@ -168,6 +168,7 @@ class VersionPage implements Disposable {
     await retryConflicts(async () => {
       if (attempts++ > 0) left = (await Promise.all(left.map((each) => this.#refresh(each)))).flat();
       left = (await Array.fromAsync(left, (each) => this.#confirm(each))).flat();
+      recordObstacles(this.#rekey.call, this.results, left.length);
       await commitReplacements(await Promise.all(left.map((each) => this.#replace(each))), this.#rekey);
     });
     this.#rekey.s3.reclaimer.reclaim(left.map(({ old }) => old));

@@ -42,7 +42,7 @@ const eventFilter = structure(
     ),
     PersonSubject: doc(name, "That person's subject at the identity provider."),
     ReadOnly: doc(flag, 'Whether the operation only reads.'),
-    Failed: doc(flag, 'Whether the call failed.'),
+    Failed: doc(flag, 'Whether the call failed, wholly or in part. A dry run fails if the real call would.'),
     UsesKey: doc(flag, 'Whether the call used the material of a KMS key. If true, Resource must be a key.'),
   },
   [
@@ -67,6 +67,18 @@ export type EventFilter = ValueOf<typeof eventFilter>;
 const personVia = oneOf('sign-in', 'access-key');
 export type PersonVia = ValueOf<typeof personVia>;
 
+const itemOutcome = oneOf('denied', 'partly-denied', 'failed', 'partly-failed');
+export type ItemOutcome = ValueOf<typeof itemOutcome>;
+
+const eventItem = structure(
+  {
+    Arn: doc(text, 'The object or resource.'),
+    ErrorCode: doc(text, 'Present if the call failed for it.'),
+  },
+  ['ErrorCode'],
+);
+export type EventItem = ValueOf<typeof eventItem>;
+
 const logEvent = structure(
   {
     EventId: doc(text, 'Unique to the event.'),
@@ -78,8 +90,19 @@ const logEvent = structure(
     Name: doc(text, 'Such as Decrypt.'),
     Category: doc(eventCategory, 'As in CloudTrail.'),
     ReadOnly: doc(flag, 'Whether the operation only reads.'),
-    ErrorCode: doc(text, 'Absent if the call succeeded.'),
+    ErrorCode: doc(text, 'Absent if the call succeeded, or has an ItemOutcome.'),
+    ItemOutcome: doc(
+      itemOutcome,
+      'Present if a call on several items failed for any. In a search for objects, it covers only those.',
+    ),
+    DryRun: doc(flag, 'Present if the call was a dry run, which changes nothing.'),
     Resources: doc(listOf(text), 'ARNs.'),
+    Items: doc(
+      listOf(eventItem),
+      'Up to 10 items of such a call, with the failed ones first. Record has the others.',
+    ),
+    MoreItems: doc(integer, 'The number of further items that Record names.'),
+    AffectedPerson: doc(text, 'The name of the person whom RemovePerson concerns.'),
     Principal: doc(text, 'The ARN of the caller; ACCOUNT:ID for a caller of another account.'),
     SourceIPAddress: doc(text, 'An address, or the service that called for the principal.'),
     AccessKeyId: doc(text, 'The access key that signed the call.'),
@@ -96,14 +119,28 @@ const logEvent = structure(
     ),
     Record: doc(text, 'The CloudTrail record, as JSON.'),
   },
-  ['ErrorCode', 'AccessKeyId', 'OperatorCredential', 'Person', 'PersonSubject', 'PersonVia'],
+  [
+    'ErrorCode',
+    'ItemOutcome',
+    'DryRun',
+    'Items',
+    'MoreItems',
+    'AffectedPerson',
+    'AccessKeyId',
+    'OperatorCredential',
+    'Person',
+    'PersonSubject',
+    'PersonVia',
+  ],
 );
 export type LogEvent = ValueOf<typeof logEvent>;
 
 const eventCount = structure(
   {
     Name: doc(text, 'Such as Decrypt.'),
-    ErrorCode: doc(text, 'Absent for calls that succeeded.'),
+    ErrorCode: doc(text, 'As in ListEvents.'),
+    ItemOutcome: doc(itemOutcome, 'As in ListEvents.'),
+    DryRun: doc(flag, 'As in ListEvents.'),
     PeriodStart: doc(timestamp, 'Only with Period.'),
     Principal: doc(text, 'Only with ByCaller.'),
     SourceIPAddress: doc(text, 'Only with ByCaller.'),
@@ -118,6 +155,8 @@ const eventCount = structure(
   },
   [
     'ErrorCode',
+    'ItemOutcome',
+    'DryRun',
     'PeriodStart',
     'Principal',
     'SourceIPAddress',
@@ -183,8 +222,7 @@ export const auditLogOperations = declareOperations({
   },
 
   CountEvents: {
-    documentation:
-      'Counts the events of your account by name and error code. Add up the counts of all pages.',
+    documentation: 'Counts the events of your account by name and result. Add up the counts of all pages.',
     input: structure(
       {
         Filter: doc(eventFilter, 'An event must match every member.'),
