@@ -308,6 +308,10 @@ function openSource(
     lastRestore: () => suspension.restore?.value,
     hasRefusedRows: () => apiProcess.freshRows.refused.size > 0,
     compareRows: () => apiProcess.freshRows.compare(),
+    async isRotationUnsaved() {
+      const { Generation, LastSavedGeneration = Generation } = await apiProcess.seal({ call: 'describe' });
+      return LastSavedGeneration < Generation;
+    },
     report,
     async listedFiles(table, row) {
       const owner = host.running.find(({ definition }) => definition.tables.includes(table));

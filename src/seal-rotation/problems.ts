@@ -41,6 +41,18 @@ export const sealProblems = {
         'Do not restart the server or its key host. Mount the disk of the seal, or put back the current copy from the recovery folder.',
       detect: (_, state) => state?.FileProblem,
     },
+    SealNotSaved: {
+      level: 'critical',
+      minutes: 5,
+      summary:
+        'The seal has changed, and the new seal is not known to be saved. If its machine is lost, the backup may be unreadable.',
+      advice:
+        'On the machine that has the seal, connect the recovery folder, and run `lockholm seal save`. After a rotation, the backup is not pruned until then.',
+      detect: (_, state) =>
+        state?.LastSavedGeneration === undefined
+          ? undefined
+          : `${state.Path} has changed since a copy of generation ${state.LastSavedGeneration} was saved`,
+    },
     SealSlotFailing: {
       level: 'warning',
       // The slots (the ways to unseal) are tested hourly, so the alert needs two failures in a row.

@@ -79,6 +79,7 @@ export async function setUp(t: TestContext, { isLazy = false } = {}) {
     passwordChanges: () => 0,
     timeline: () => '',
     hasRefusedRows: () => false,
+    isRotationUnsaved: async () => false,
     compareRows: async () => undefined,
     report: () => undefined,
   } as unknown as BackupSource;

@@ -69,6 +69,12 @@ test('no object expires while the clock is in doubt, or without a complete snaps
   assert.deepEqual(await keptOn(13, { state: { snapshots: [] } }), [OLD, NEW]);
 });
 
+test('no object expires while a rotation of the seal is not saved', async () => {
+  const { keptOn, parts } = await setUp();
+  Object.assign(parts.source, { isRotationUnsaved: async () => true });
+  assert.deepEqual(await keptOn(13), [OLD, NEW]);
+});
+
 test('earlier recovery points are not marked as incomplete if nothing was removed', async () => {
   const { keptOn, files } = await setUp(OLD);
   assert.deepEqual(await keptOn(13), [OLD]);

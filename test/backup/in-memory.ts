@@ -144,6 +144,7 @@ export function memoryServer() {
     passwordChanges: () => 0,
     timeline: () => state.timeline,
     hasRefusedRows: () => false,
+    isRotationUnsaved: async () => false,
     compareRows: async () => undefined,
     report: ignore,
   } as unknown as { -readonly [Name in keyof BackupSource]: BackupSource[Name] };

@@ -51,7 +51,7 @@ const newBuckets = () =>
     return [`--${name}`, bucket.url, ...bucketFlags(name, bucket)];
   });
 const answers = [
-  ...'--jurisdiction DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
+  ...'--allow-single-disk yes --jurisdiction DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
     ' ',
   ),
   ...['--listen', '127.0.0.1:0', '--admin-listen', '127.0.0.1:0'],

@@ -107,7 +107,7 @@ function promotionIn(printed: string): string {
 
 before(async () => {
   await run(
-    `lockholm init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --public-url ${endpoint} ` +
+    `lockholm init --folder server --backup backup --recovery-folder safe --allow-single-disk yes --jurisdiction DE --provider nobody --public-url ${endpoint} ` +
       '--admin-listen 127.0.0.1:0 --console-listen off',
   );
   await start();
@@ -298,11 +298,9 @@ test('the advice for a rotated seal leaves the seal where the configuration has 
   const printed = await run(RESTORE);
   await start();
   await run(`${promotionIn(printed)} --yes`, 3);
-  await run('lockholm seal rotate --yes');
+  await run('lockholm seal rotate --yes --save-to removable', 3);
   await stop();
   const [earlier, rotated] = ['safe/seal', 'server/seal/seal'].map((path) => readFileSync(at(path)));
-  mkdirSync(at('removable'));
-  cpSync(at('server/seal/seal'), at('removable/seal'));
   await loseServer();
 
   const refused = await run(RESTORE, 1);

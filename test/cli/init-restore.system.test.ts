@@ -67,7 +67,7 @@ before(async () => {
     { issuer: CLUSTER_ISSUER, file: at('cluster.json'), accounts: ['000000000000'] },
   ]);
   await run(
-    `init --web-identity-keys ${issuers} --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} ` +
+    `init --web-identity-keys ${issuers} --folder server --backup backup --recovery-folder safe --allow-single-disk yes --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} ` +
       '--admin-listen 127.0.0.1:0 --console-listen off --custodians ana.pub,ben.pub,cho.pub --backup-ca roots.pem',
   );
   await start();

@@ -193,7 +193,7 @@ test('an interrupted run that had only the flags for sign-in asks for its other 
 });
 
 test('init prints how it has interpreted each administrator, and asks for the claim of Entra ID', async () => {
-  const site = `--folder ${join(folder, 'planned')} --jurisdiction DE --provider nobody --dry-run`;
+  const site = `--folder ${join(folder, 'planned')} --allow-single-disk yes --jurisdiction DE --provider nobody --dry-run`;
   const ports = '--listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --console-listen off';
   const init = (flags: string) => lockholm(`init ${site} ${ports} ${providerFlags} ${flags}`.split(' '));
   const planned = await init('--administrators admins,ana@example.com,group:ops@example.com,user:ben');

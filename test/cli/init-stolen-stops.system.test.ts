@@ -27,7 +27,7 @@ let server: ChildProcess | undefined;
 const at = (path: string): string => join(cwd, path);
 const read = (path: string): string => readFileSync(at(path), 'utf8');
 const INIT =
-  'init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --console-listen off ' +
+  'init --folder server --backup backup --recovery-folder safe --allow-single-disk yes --jurisdiction DE --provider nobody --console-listen off ' +
   '--public-url https://keys.test:4566 --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0';
 const RESTORE = 'init --folder server --restore safe --from run --stolen --yes';
 

@@ -202,7 +202,7 @@ async function tryWrongRepetitions(): Promise<void> {
 
 before(async () => {
   await run(
-    `init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --public-url ${url} ` +
+    `init --folder server --backup backup --recovery-folder safe --allow-single-disk yes --jurisdiction DE --provider nobody --public-url ${url} ` +
       `--admin-listen 127.0.0.1:0 --console-listen off --account ${COMPANY}`,
   );
   await start();

@@ -79,7 +79,7 @@ for (const [flags, code, message] of [
   [
     '--dry-run --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0',
     0,
-    /anonymous-requests.*GB a day.*audit-retention-days=365.*NOT FIT.*--seal, --backup, --recovery-folder/s,
+    /anonymous-requests.*GB a day.*audit-retention-days=365/s,
   ],
   ['--jurisdiction Germny', 2, /--jurisdiction is not valid.*Germany/],
   ['--provider Acme', 2, /no terminal.*--provider-jurisdiction/s],
@@ -115,7 +115,7 @@ for (const [flags, code, message] of [
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {
     const before = readdirSync(cwd, { recursive: true });
     const answers = flags.includes('--jurisdiction') ? flags : `--jurisdiction DE ${flags}`;
-    const args = `init --folder new --provider nobody ${answers}`.split(' ');
+    const args = `init --folder new --allow-single-disk yes --provider nobody ${answers}`.split(' ');
     const run = await inThisProcess(registerInit, args, { cwd, env });
     assert.match(run.stdout + run.stderr, message);
     assert.doesNotMatch(run.stderr, /precious/);
@@ -209,7 +209,7 @@ test('a port that is in use is refused', async () => {
   await using other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   const { port } = other.address() as AddressInfo;
-  const line = `init --dry-run --folder new --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port}`;
+  const line = `init --dry-run --folder new --allow-single-disk yes --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port}`;
   const { stderr } = await inThisProcess(registerInit, line.split(' '), { cwd, env });
   assert.match(stderr, /already in use.*change --listen/);
 

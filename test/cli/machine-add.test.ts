@@ -178,7 +178,7 @@ test('an init that fails lists its completed steps, and the code that it has use
   const code = await newCode();
   const unreachable = code.replace(/^[^/]+/, 'key-host@127.0.0.1:1');
   const ports = `--listen ${await freeAddress()} --admin-listen ${await freeAddress()} --console-listen off`;
-  const init = `init --machine ${code},${unreachable} --folder new --jurisdiction DE --provider nobody ${ports}`;
+  const init = `init --machine ${code},${unreachable} --folder new --allow-single-disk yes --jurisdiction DE --provider nobody ${ports}`;
   const { stderr } = await lockholm(init.split(' '), { cwd, env: { HOME: cwd } });
   assert.match(stderr, /left behind.*hsm-host\S+ is done.*was exchanged.*key-host-key\) failed/s);
 });
@@ -205,7 +205,8 @@ test('add takes the code from standard input, where no other process sees it', a
 
 test('init and seal move take the code from standard input too', async (t) => {
   const { cwd, newCode } = await setUp(t, 'log-level: warn\n');
-  const init = '--machine - --dry-run --folder new --jurisdiction DE --provider nobody --listen 127.0.0.1:0';
+  const init =
+    '--machine - --dry-run --folder new --allow-single-disk yes --jurisdiction DE --provider nobody --listen 127.0.0.1:0';
   const input = `${await newCode()}\n`;
   const planned = await lockholm(['init', ...init.split(' ')], { cwd, input, env: { HOME: cwd } });
   assert.match(planned.stdout, /kind: hsm-host/, planned.stderr);

@@ -9,7 +9,9 @@ const RESTORE = 'init --folder server --restore safe';
 
 test('a server with changed settings is restored from a copy of its backup', async (t) => {
   await run([
-    ...'init --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0 --console-listen off'.split(' '),
+    ...'init --allow-single-disk yes --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0 --console-listen off'.split(
+      ' ',
+    ),
     ...flagsOf({
       folder: 'server',
       backup: 'backup',

@@ -13,7 +13,9 @@ let rollback = '';
 
 test('a rollback keeps the newest declarations and the longest retention, and prints each later change', async (t) => {
   await run([
-    ...'init --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0 --console-listen off'.split(' '),
+    ...'init --allow-single-disk yes --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0 --console-listen off'.split(
+      ' ',
+    ),
     ...flagsOf({
       folder: 'server',
       backup: 'backup',

@@ -53,7 +53,8 @@ import {
 
 await requirePrograms('postgres');
 
-const INIT = 'init --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0'.split(' ');
+const INIT =
+  'init --allow-single-disk yes --jurisdiction DE --provider nobody --admin-listen 127.0.0.1:0'.split(' ');
 const RESTORE = 'init --folder server --restore safe';
 
 /** Sets up a single server, loses it, and restores it. Returns the settings that it had. */

@@ -165,7 +165,7 @@ class Reader {
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
     [
-      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk|The writes of all accounts wait)/,
+      /^(?:Install Lockholm on a machine|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk|The writes of all accounts wait)/,
       () => {},
     ],
     [
@@ -240,11 +240,13 @@ class Reader {
     assert.ok(this.#flags.includes(PUBLIC));
     await this.#server.run('aws s3 mb s3://store');
     const authority = authorityPath(join(this.#server.home, 'data'));
-    const printed = await this.#own.run(`${init} --folder own --objects-ca ${authority}`);
+    const printed = await this.#own.run(
+      `${init} --folder own --allow-single-disk yes --objects-ca ${authority}`,
+    );
     this.#drill = /lockholm backup drill.*/.exec(printed)?.[0] ?? assert.fail(printed);
     this.#own.env.LOCKHOLM_CONFIG = 'own/lockholm.yaml';
     this.#quorumSteps = init.includes('--seal-needs people')
-      ? (printed.match(/^ {2}(?:lockholm seal|mv) .*/gm) ?? [])
+      ? (printed.match(/^ {2}lockholm seal .*/gm) ?? [])
       : [];
   }
 

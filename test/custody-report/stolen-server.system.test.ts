@@ -103,7 +103,7 @@ test('init declares like the command, and offers a seal that needs people', asyn
   const { home, shell } = newSite(closing, t);
   const listen = await freeAddress();
   const printed = await shell(
-    `lockholm init --folder server --jurisdiction DE --provider nobody --self-hosted yes --seal-needs people \\
+    `lockholm init --folder server --allow-single-disk yes --jurisdiction DE --provider nobody --self-hosted yes --seal-needs people \\
       --public-url https://${listen} --admin-listen 127.0.0.1:0 --recovery-folder safe`,
   );
   assert.match(printed, /After every reboot, the server serves nothing until two/);

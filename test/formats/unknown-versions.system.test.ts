@@ -19,7 +19,7 @@ await requirePrograms('postgres');
 
 const SERVE = 'serve --listen 127.0.0.1:0';
 const INIT =
-  'init --folder server --recovery-folder safe --backup backup --public-url https://localhost:4999 --jurisdiction DE --provider nobody';
+  'init --folder server --recovery-folder safe --backup backup --public-url https://localhost:4999 --allow-single-disk yes --jurisdiction DE --provider nobody';
 
 /** The commands that are given each format, which is in the folder `stored`. */
 const commands = {

@@ -1,4 +1,5 @@
 /** A server that `lockholm init` has set up, and clients that reach it by its host names. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,6 +12,7 @@ import { authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { type Credentials, readCredentials } from '../system/clients/environment.ts';
 import { lockholm, type Outcome } from './command-line.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
+import { singleDiskFlags } from './single-disk.ts';
 
 export interface ProductionServer {
   /** The settings file, the data folder, and the file with the first account's root access key. */
@@ -56,7 +58,7 @@ export async function startProductionServer(
   const summary = await succeeds(
     command(
       `init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody ` +
-        `--admin-listen 127.0.0.1:0 --console-listen off ${flags}`,
+        `--admin-listen 127.0.0.1:0 --console-listen off ${[...(await singleDiskFlags(program)), flags].join(' ')}`,
     ),
   );
   if (!hasBackup) writeFileSync(config, readFileSync(config, 'utf8').replace(/^backup: .*\n/m, ''));

@@ -59,7 +59,7 @@ const bucketAt = (prefix: string) =>
 
 writeFileSync(join(home, 'tls.crt'), certificate.cert);
 writeFileSync(join(home, 'tls.key'), certificate.key);
-const SERVER = `--public-url ${url} --tls-cert tls.crt --tls-key tls.key --jurisdiction DE --provider nobody`;
+const SERVER = `--public-url ${url} --tls-cert tls.crt --tls-key tls.key --allow-single-disk yes --jurisdiction DE --provider nobody`;
 const SIGN_IN = `--sign-in ${provider.issuer} --sign-in-client lockholm --sign-in-operator us --administrators admins`;
 const LOGIN = `login ${url} --device --yes`;
 const WRONG_PROXY = { HTTPS_PROXY: `http://eve:${PROXY_PASSWORD}@127.0.0.1:3128` };

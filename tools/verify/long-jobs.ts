@@ -57,6 +57,7 @@ const LONG_FILES = [
   'test/operator/monitoring/alerts.system.test.ts',
   'test/platform/bucket/objects.system.test.ts',
   'test/recovery/connection-keys.system.test.ts',
+  'test/seal-rotation/saving.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
   'test/system/docs/hsm.system.test.ts',
   'test/system/docs/install.system.test.ts',

@@ -87,6 +87,7 @@ settings:
   - objects-upload-memory
   - abandoned-upload-days
   - backup
+  - allow-single-disk
   - backup-endpoint
   - backup-ca
   - backup-credentials

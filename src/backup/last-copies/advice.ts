@@ -1,5 +1,6 @@
 /** Names last copies, and the commands that carry them over or give them up. */
 
+import { join } from 'node:path';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import { retiredPath } from '@lockholm/keys/seal/state';
 import { backupBucket } from '@lockholm/settings/backup';
@@ -78,6 +79,10 @@ function describeCarrying(
 const commandOf = (...words: readonly string[]): string =>
   ['lockholm', 'backup', ...words].map(quoteForShell).join(' ');
 
+/** Saving a rotated seal moves the earlier one to the recovery folder. */
+const lastingSealPath = ({ seal, recoveryFolder, keyHost, store }: Settings): string =>
+  recoveryFolder === null || keyHost !== null || store !== null ? seal : join(recoveryFolder, 'seal');
+
 function carryCommand(from: string, to: string, earlierSeal: number | undefined, settings: Settings): string {
   const config = findOwnConfig();
   const bucket = backupBucket(settings) ?? backupBucket({ ...settings, backup: from });
@@ -91,7 +96,7 @@ function carryCommand(from: string, to: string, earlierSeal: number | undefined,
       '--backup-credentials': bucket.credentials,
       '--seal': settings.keyHost === null ? settings.seal : undefined,
     }),
-    '--from-seal': earlierSeal && retiredPath(settings.seal, earlierSeal),
+    '--from-seal': earlierSeal && retiredPath(lastingSealPath(settings), earlierSeal),
   };
   const given = Object.entries(flags).flatMap(([flag, value]) => (value ? [flag, value] : []));
   return commandOf('carry-over', from, to, ...given);

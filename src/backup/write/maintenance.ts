@@ -39,6 +39,7 @@ import {
   ROWS_CONTRADICT_LOG,
   requireCurrentRows,
   requireIntactDatabase,
+  requireSavedSeal,
 } from './prune-errors.ts';
 import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
@@ -270,6 +271,7 @@ async function replaceLastComplete(parts: MaintenanceParts, writePoint: WritePoi
 async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
   const { source, state, reserve } = parts;
   requireIntactDatabase(source);
+  await requireSavedSeal(source);
   if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(ROWS_CONTRADICT_LOG);
   const last = state.snapshots.at(-1);
   let uncaptured = await renewSnapshot(parts, writePoint, allowsIncomplete);
@@ -369,7 +371,7 @@ async function removeSupersededContent(
     writer,
     pruner: { repository },
   } = parts;
-  if (source.store.damage() !== undefined) return false;
+  if (source.store.damage() !== undefined || (await source.isRotationUnsaved())) return false;
   const hasRemoved = await removeSuperseded(repository, source, base, {
     ...options,
     requireSoleWriter: () => requireSoleWriter(repository, writer),
@@ -504,6 +506,7 @@ async function pruneBefore(
   allowsIncomplete = false,
 ): Promise<boolean> {
   const { id, source, pruner, writer, state, damage, abandoned } = parts;
+  if (await source.isRotationUnsaved()) return false;
   if ((await describeCopiesOfEarlierSeals(parts)) !== undefined) return false;
   const reason = await abandoned.findObstacle(kept, source);
   if (reason !== undefined) {

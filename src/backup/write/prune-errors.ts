@@ -73,6 +73,15 @@ export function requireIntactDatabase({ store }: Pick<BackupSource, 'store'>): v
     throw new BackupError('damaged', `${CORRUPT}, so nothing is pruned: lockholm status shows the next step`);
 }
 
+/** Rejects with BackupError if the saved seal opens only earlier recovery points. No flag overrides this. */
+export async function requireSavedSeal(source: Pick<BackupSource, 'isRotationUnsaved'>): Promise<void> {
+  if (await source.isRotationUnsaved())
+    throw new BackupError(
+      'seal',
+      'the rotated seal is not known to be saved, so nothing is pruned. On the machine that has the seal, run: lockholm seal save',
+    );
+}
+
 /** Rejects with BackupError if a key or another row that authorization depends on is missing or outdated. */
 export async function requireCurrentRows(
   source: Pick<BackupSource, 'compareRows' | 'hasRefusedRows'>,

@@ -70,6 +70,11 @@ export interface BackupSource extends Tables {
    * unread rows too.
    */
   readonly compareRows: () => Promise<unknown>;
+  /**
+   * Whether the seal was rotated, and only an earlier one is known to be saved. After the loss of this
+   * machine, only the recovery points from before the rotation could be restored.
+   */
+  readonly isRotationUnsaved: () => Promise<boolean>;
   /** Called for all damage that a writer finds. It MUST NOT throw. */
   readonly report: (finding: Finding) => void;
 }

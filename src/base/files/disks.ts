@@ -64,7 +64,8 @@ export function mountOf(path: string): Mount | undefined {
     .findLast(({ point }) => isWithin(real, point));
 }
 
-const readMounts = (): Mount[] => readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
+/** Returns the mount table. It throws on a system other than Linux. */
+export const readMounts = (): Mount[] => readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
 
 /** Decodes a path from a table in /proc, where a character such as a space is written as `\040`. */
 export const unescapePath = (field: string): string =>

@@ -27,7 +27,7 @@ export async function waitForRenewal(data: string): Promise<void> {
       if (PendingRenewal === undefined) return;
       if (performance.now() > deadline)
         throw new Failure(
-          'The seal is rotated, so replace your copy of it. Do not rotate again.\n' +
+          'The seal is rotated. Do not rotate again.\n' +
             `But an old copy still opens some new data: ${PendingRenewal}\n` +
             `The server keeps trying. It is done when this shows no renewal: ${commandLine({ data }, 'status')}`,
         );

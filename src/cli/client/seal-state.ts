@@ -12,6 +12,7 @@ export function sealAdvice(state: SealState, data: string): readonly string[] {
   const [only] = Slots.length === 1 ? Slots : [];
   return [
     ...(Next === undefined ? [] : nextSteps(Next, Generation)),
+    ...(state.LastSavedGeneration === undefined ? [] : [saveStep(state, data)]),
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
       ...(Proved
         ? []
@@ -27,11 +28,17 @@ export function sealAdvice(state: SealState, data: string): readonly string[] {
       ({ Id }) =>
         `older copies of the seal can still be unsealed with the removed slot ${Id}: ${commandLine({ data }, 'seal', 'rotate')}`,
     ),
-    ...Retired.map(
+    // Saving the seal also moves the earlier ones.
+    ...(state.LastSavedGeneration === undefined ? Retired : []).map(
       ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,
     ),
   ];
 }
+
+const saveStep = ({ KeyHost }: SealState, data: string): string =>
+  KeyHost === undefined
+    ? `connect the recovery folder, and save the changed seal: ${commandLine({ data }, 'seal', 'save')}`
+    : `on the key host ${KeyHost.Address}, connect its recovery folder, and save the changed seal: lockholm seal save`;
 
 const nextSteps = ({ Path, Generation, Slots }: NonNullable<SealState['Next']>, inForce: number) => [
   `${Path} is not in force yet: generation ${Generation}, slots ${Slots.map(({ Id }) => Id).join(', ')}`,

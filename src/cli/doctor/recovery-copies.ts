@@ -2,15 +2,14 @@
  * Compares the recovery folder with the files that `lockholm init --restore` needs, for `lockholm doctor` and
  * `lockholm status`. The server cannot do that itself: its sandbox hides the folder, which has the seal.
  */
+
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
-import { shareDisk } from '@lockholm/base/files/disks';
-import { retiredPath } from '@lockholm/keys/seal/state';
 import type { Status } from '@lockholm/operator/operations/get-status';
-import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { readLastDrill } from '@lockholm/server/drill-record';
 import type { Settings } from '@lockholm/settings/settings';
+import { configuredCommandLine } from '../client/command-line.ts';
 import { findHarm, readAsRestored } from '../installation/outdated-copy.ts';
 import { findRenewedCertificates, type RenewedCertificate } from '../setup/certificates.ts';
 import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../setup/recovery-folder.ts';
@@ -33,10 +32,7 @@ export function findOutdatedCopies(
   if (folder === null) return [];
   const copy = join(folder, SEAL_COPY);
   const comparisons = [
-    () =>
-      copiesSeal(settings) && [seal, copy].every(existsSync)
-        ? [compareSealCopy(seal, copy), checkSealOutlasted(settings, copy)]
-        : [],
+    () => (copiesSeal(settings) && [seal, copy].every(existsSync) ? [compareSealCopy(settings, copy)] : []),
     () =>
       whyNotCompared(settings, folder, file)
         ? []
@@ -54,63 +50,22 @@ export function findOutdatedCopies(
     .filter((finding): finding is Finding => finding !== false && finding.Level === 'problem');
 }
 
-/**
- * Returns a finding if the seal was rotated, and the recovery folder is not known to have the new one. Later
- * backups are useless with the old copy. The operator renews that copy and moves the earlier seal to the
- * folder in one visit, so an earlier seal that is still beside the new one is the sign of a missed visit.
- */
-export async function findMissedRotation(
-  settings: Settings,
-  generation: number,
-): Promise<Finding | undefined> {
-  const { recoveryFolder: folder, seal } = settings;
-  if (folder === null || !copiesSeal(settings)) return undefined;
-  const [copy, earlier] = [join(folder, SEAL_COPY), retiredPath(seal, generation - 1)];
-  if (![seal, earlier].every(existsSync) || (await isCurrentCopy(settings, copy))) return undefined;
-  return fault(
-    `The seal was rotated, and ${copy} is not known to be the new one. Connect its disk.`,
-    [
-      `test -e ${quoteForShell(copy)}`,
-      renewSealCommand(seal, copy),
-      `mv --backup=numbered ${quoteForShell(earlier)} ${quoteForShell(folder)}`,
-    ].join(' && '),
-  );
-}
-
-async function isCurrentCopy(settings: Settings, copy: string): Promise<boolean> {
-  try {
-    return !compareSealCopy(settings.seal, copy);
-  } catch {
-    return isProvedByDrill(settings, copy).catch(() => false);
-  }
-}
-
 /** Whether the last restore drill has passed with this copy, and the seal has not changed since. */
 export async function isProvedByDrill({ data, seal }: Settings, copy: string): Promise<boolean> {
   const last = await readLastDrill(data);
   return last?.passed === true && last.seal === copy && last.time > statSync(seal).mtimeMs;
 }
 
-export const renewSealCommand = (path: string, copy: string): string =>
-  `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
+/** Returns the command that renews the seal's copy. A node does not know which of its seals is the final one. */
+export const renewSealCommand = ({ seal, store, data }: Settings, copy: string): string =>
+  store === null
+    ? configuredCommandLine(data, 'seal', 'save')
+    : `cp --backup=numbered ${quoteForShell(seal)} ${quoteForShell(copy)}`;
 
-/** Returns a finding if `copy` is not the seal at `path`. */
-export const compareSealCopy = (path: string, copy: string): Finding | false =>
-  !readFileSync(copy).equals(readFileSync(path)) &&
-  fault(`${copy} differs from the present seal.`, renewSealCommand(path, copy));
-
-/**
- * Returns a finding if the backup would outlast the disk that has both the seal and its copy. `lockholm
- * doctor` also reports the other ways to share a disk, in which the loss of that disk takes the backup too.
- */
-const checkSealOutlasted = ({ seal, backup }: Settings, copy: string): Finding | false =>
-  backup !== null &&
-  shareDisk(copy, seal) &&
-  (isBucketUrl(backup) || !shareDisk(backup, seal)) &&
-  problem(
-    `${copy} is on the same disk as the seal, so the backup is useless without that disk.`,
-    'lockholm doctor',
-  );
+/** Returns a finding if `copy` is not the present seal. */
+export const compareSealCopy = (settings: Settings, copy: string): Finding | false =>
+  !readFileSync(copy).equals(readFileSync(settings.seal)) &&
+  fault(`${copy} differs from the present seal.`, renewSealCommand(settings, copy));
 
 /** Returns a finding for each cluster whose secrets should be in the connected folder, but are not. */
 export const findMissingSecrets = (folder: string, clusters: Status['HsmClusters']): readonly Finding[] =>

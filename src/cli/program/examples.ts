@@ -120,6 +120,7 @@ seal show --check
 seal add quorum --threshold 2 "ana=$ANA" "ben=$BEN" "cho=$CHO"
 seal remove file
 seal rotate --yes
+seal save
 seal share ben | age --decrypt -i ben.key | lockholm seal unseal
 seal create /mnt/seal/seal
 seal unseal --identity ana.key

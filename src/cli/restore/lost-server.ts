@@ -48,7 +48,6 @@ import {
   serviceSteps,
   userSteps,
 } from '../setup/steps.ts';
-import { showSharedDisks } from '../setup/summary.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { announceOutage } from '../terminal/outage.ts';
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
@@ -169,7 +168,6 @@ export async function restoreServer(
   await runSteps(steps, options.isDryRun);
   if (!options.isDryRun) {
     showNextSteps(plan, pending);
-    showSharedDisks(plan);
   }
   reportUnusableCertificates(plan);
 }

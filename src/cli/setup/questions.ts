@@ -327,6 +327,7 @@ export const questions: readonly Question[] = [
     text: 'a folder on a removable disk, for a copy of the seal and the root access key',
     fallback: (answers) => places(answers).recovery,
   }),
+  ...setting('allow-single-disk', { applies: never }),
   {
     key: 'root',
     takes: '<names>',

@@ -1,10 +1,19 @@
-/** Decides whether a file in the recovery folder would survive the loss of this machine. */
+/** Finds this machine's recovery folders, and decides whether a file there would survive the machine's loss. */
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
+import { join, resolve } from 'node:path';
+import { existingPart, isInMemory, isWithin, shareDisk } from '@lockholm/base/files/disks';
 import type { Settings } from '@lockholm/settings/settings';
 import { findDataBeside } from '../installation/data-disk.ts';
+import { layoutFor } from '../installation/layout.ts';
 import { readAsRestored } from '../installation/outdated-copy.ts';
+import {
+  findFileBeside,
+  findSettingsFile,
+  installedPlaces,
+  isOwnFile,
+  realPathOf,
+} from '../installation/settings-file.ts';
+import { configFileOf } from '../program/program.ts';
 import { SEAL_COPY, settingsCopyFor } from './recovery-folder.ts';
 import { copiesSeal } from './service.ts';
 
@@ -15,8 +24,32 @@ export interface Installation {
   readonly recoveryFolder: string;
 }
 
+/** Returns the servers and hosts on this machine that have a recovery folder, as far as this user can see. */
+export function findInstallations(data: string): readonly Installation[] {
+  const files = [
+    configFileOf(data),
+    findSettingsFile(undefined),
+    findFileBeside(data),
+    ...installedPlaces(),
+    layoutFor(undefined, 'user').settings,
+  ].flatMap((file) => (file === undefined ? [] : realPathOf(resolve(file))));
+  return [...new Set(files)].filter(isOwnFile).flatMap((file) => {
+    const settings = readAsRestored(file, file);
+    // A copy of a configuration file may be on any machine, but the data folder is not.
+    if (!settings?.recoveryFolder || !existsSync(settings.data)) return [];
+    return { file, settings, recoveryFolder: settings.recoveryFolder };
+  });
+}
+
+/** Whether `path`, which need not exist yet, is in the recovery folder. */
+export const isInside = (path: string, { recoveryFolder }: Installation): boolean =>
+  isWithin(realPathOf(existingPart(resolve(path))), realPathOf(recoveryFolder));
+
 const settingsCopyOf = ({ settings, recoveryFolder }: Installation): string =>
   join(recoveryFolder, settingsCopyFor(settings.servers.zones));
+
+/** The end of a sentence about a recovery folder for which `isConnected` is false. */
+export const NOT_CONNECTED = 'is not connected, or this user cannot read it';
 
 /** Whether the recovery folder has its files. The mount point of a disconnected disk has none. */
 export const isConnected = (installation: Installation): boolean => existsSync(settingsCopyOf(installation));
@@ -26,7 +59,7 @@ export const isConnected = (installation: Installation): boolean => existsSync(s
  * folder. Returns undefined if it is connected, has a disk of its own, and belongs to this installation.
  */
 export function findRecoveryFolderFault(installation: Installation): string | undefined {
-  if (!isConnected(installation)) return 'is not connected, or this user cannot read it';
+  if (!isConnected(installation)) return NOT_CONNECTED;
   return (
     findDiskFault(installation) ??
     (isOwnFolder(installation) ? undefined : 'is outdated (see lockholm doctor), or is for another server')
@@ -41,11 +74,16 @@ export function findDiskFault({ file, settings, recoveryFolder: folder }: Instal
   return beside && `is on the same disk as ${beside}`;
 }
 
-function isOwnFolder(installation: Installation): boolean {
-  const { file, settings, recoveryFolder } = installation;
+/** Whether the folder's copy of the configuration file describes this installation. */
+export function hasOwnSettings(installation: Installation): boolean {
+  const { file, settings } = installation;
   const saved = readAsRestored(settingsCopyOf(installation), file);
-  if ((['as', 'publicUrl', 'data', 'backup'] as const).some((name) => saved?.[name] !== settings[name]))
-    return false;
+  return (['as', 'publicUrl', 'data', 'backup'] as const).every((name) => saved?.[name] === settings[name]);
+}
+
+function isOwnFolder(installation: Installation): boolean {
+  const { settings, recoveryFolder } = installation;
+  if (!hasOwnSettings(installation)) return false;
   // An earlier installation on this machine may have had the same configuration, but not the same seal.
   const seal = join(recoveryFolder, SEAL_COPY);
   return (

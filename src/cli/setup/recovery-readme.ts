@@ -21,8 +21,9 @@ read SSE-C, DSSE-KMS, or data under keys in custom key stores.
 `;
 
 const FOOTER = `
-These copies are not updated automatically. After you change an original,
-connect this disk to its machine and run: lockholm doctor
+Connect this disk to its machine before you change the seal or a secret of a
+key store. After you change any other original, connect it and run:
+lockholm doctor
 
 The guides and examples are in the Lockholm package and in its source code.
 `;

@@ -21,6 +21,7 @@ import { createFileDurably, syncFolder } from '@lockholm/base/files/durable-file
 import { assertDefined, FIRST_ACCOUNT, HOME_REGION } from '@lockholm/base/ids';
 import { isDiskFull } from '@lockholm/base/outage';
 import { usersNotePath } from '@lockholm/keys/seal/owner';
+import { savedNotePath } from '@lockholm/keys/seal/saved';
 import { caBundleLine, credentialsSection } from '@lockholm/operator/accounts/aws-files';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
 import { isOfProxy } from '@lockholm/operator/tls/remote-endpoint';
@@ -125,6 +126,7 @@ export function nodeSteps(site: Site, keySteps: readonly Step[]): readonly Step[
 const sealFiles = ({ settings }: Site): readonly string[] => [
   sealOrKey(settings),
   usersNotePath(settings.seal),
+  savedNotePath(settings.seal),
   settings.keyHostKey,
 ];
 

@@ -3,42 +3,18 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { REQUEST_DAYS } from '@lockholm/audit-verifier/approvals/actions';
-import { shareDisk } from '@lockholm/base/files/disks';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { parseStep } from '@lockholm/base/text/next-step';
 import { COMPANY_COUNTRIES, OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { SLOT_HOLDERS } from '@lockholm/custody-rules/names';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '@lockholm/custody-rules/seal-steps';
 import { COMPANY } from '@lockholm/platform/auth/accounts';
-import { isBucketUrl } from '@lockholm/platform/bucket/settings';
-import { findDataBeside } from '../installation/data-disk.ts';
 import { findInstalledFile, type Layout } from '../installation/layout.ts';
 import { findSettingsFile, usesUnnamedFile } from '../installation/settings-file.ts';
 import { LIMIT_OF_KEY_HOST } from '../installation/this-machine.ts';
 import { print, quoteForShell } from '../terminal/output.ts';
 import type { Plan } from './plan.ts';
 import { enableChecksLine } from './routine-checks.ts';
-import { sealOrKey } from './service.ts';
-
-/**
- * Prints a warning if the seal, the backup or the recovery folder (the offline copies for a restore) shares a
- * disk that it should not share.
- */
-export function showSharedDisks({
-  settings,
-  backup,
-  recovery,
-}: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
-  const { data, store, keyHost } = settings;
-  const seal = sealOrKey(settings);
-  const shared = [
-    findDataBeside(seal, settings) !== undefined && (keyHost === null ? '--seal' : '--key-file'),
-    store === null && !isBucketUrl(backup) && shareDisk(backup, data) && '--backup',
-    (findDataBeside(recovery, settings) !== undefined || shareDisk(recovery, seal)) && '--recovery-folder',
-  ].filter(Boolean);
-  if (shared.length > 0)
-    print(`\nNOT FIT FOR REAL DATA until each of these has a disk of its own: ${shared.join(', ')}.`);
-}
 
 /** Whether systemd is running, by the test of sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
@@ -63,8 +39,7 @@ export function startCommand(layout: Layout): string {
  * Returns the commands that switch the seal to Shamir shares. The share holders must test their shares on the
  * running server before the automatic unseal method can be removed.
  */
-function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
-  const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
+function quorumLines({ layout, settings }: Plan): readonly string[] {
   // The seal's current unseal method, which the shares replace.
   const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
   const asService = (line: string) =>
@@ -76,7 +51,6 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
         // The share holders' jurisdiction must be declared if the seal used a PKCS#11 token or a program,
         // because that may belong to another company. Otherwise they inherit the operator's jurisdiction.
         ...(slot === 'file' ? [] : [`lockholm custody declare --jurisdiction ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
-        `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
     : [
         '# Add a quorum to the seal, and remove its other slot: docs/deployment/high-availability.md#change-the-seal',

@@ -6,7 +6,7 @@ const ORDINARY = {
   'General:': ['answers', 'dry-run', 'folder', 'heartbeat-url-file'],
   'Network and TLS:': ['public-url', 'tls-cert', 'tls-key'],
   'Data and seal:': ['data', 'seal', 'seal-needs', 'seal-command', 'recovery-folder'],
-  'Backup:': ['backup', 'backup-endpoint', 'backup-credentials'],
+  'Backup:': ['backup', 'backup-endpoint', 'backup-credentials', 'allow-single-disk'],
   'Facts for the custody report:': ['jurisdiction', 'provider', 'provider-jurisdiction', 'root'],
   'Account and single sign-on (SSO):': [
     'account',

@@ -61,6 +61,16 @@ export function parseSecrets(text: string): StoreSecrets | undefined {
   };
 }
 
+/** The secrets that commands replace, by the names of their lines. */
+export type SecretName = 'password' | 'unlock-code';
+
+/** Returns the text with a new secret. The replaced one stays as `former-NAME`, because earlier backups need it. */
+export function withNewSecret(text: string, name: SecretName, value: string): string {
+  const lines = text.split('\n');
+  const at = lines.findIndex((line) => line.toLowerCase().startsWith(`${name}:`));
+  return lines.flatMap((line, i) => (i === at ? [`${name}: ${value}`, `former-${line}`] : line)).join('\n');
+}
+
 /**
  * Reads a secrets file. Returns undefined if `path` is missing, or is another kind of file. Throws
  * TextFileError if the file is in UTF-16.

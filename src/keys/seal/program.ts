@@ -21,6 +21,8 @@ export interface SealSettings {
   readonly sealCommand: string | null;
   /** A PKCS#11 URI. */
   readonly sealPkcs11: string | null;
+  /** If set, each change of the seal must be saved (saved.ts). */
+  readonly recoveryFolder?: string | null;
 }
 
 export interface SealFileSettings extends SealSettings {

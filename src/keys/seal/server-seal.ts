@@ -42,6 +42,7 @@ import { ShareCollector } from './file/quorum.ts';
 import { recordSealUser, requireSoleUser, usersNotePath } from './owner.ts';
 import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
+import { beginUnsavedChange, findLastSavedGeneration } from './saved.ts';
 import {
   type BackupKey,
   retiredPath,
@@ -64,6 +65,7 @@ export class ServerSeal {
   /** Rereads the configuration file, and so throws while that file is invalid. */
   readonly #settings: () => SealSettings;
   readonly #data: string;
+  readonly #hasRecoveryFolder: boolean;
   readonly #calls = new TaskQueue();
   readonly #shares = new ShareCollector();
   /** Why each slot's program failed at its last attempt, by slot id. */
@@ -97,7 +99,9 @@ export class ServerSeal {
     this.#settings = settings;
     const { seal, sha256 } = loadSeal(path);
     this.#loaded = { seal, sha256 };
-    this.#data = settings().data;
+    const { data, recoveryFolder = null } = settings();
+    this.#data = data;
+    this.#hasRecoveryFolder = recoveryFolder !== null;
     if (seal.slots.some(({ kind }) => kind === 'file')) this.#opened(openByFile(seal), 'file');
   }
 
@@ -211,6 +215,9 @@ export class ServerSeal {
     const Copies = sealFilesIn(this.#data)
       .filter((path) => !known.includes(path))
       .flatMap((path) => describeFile(path, generation));
+    const lastSaved = this.#mustBeSaved()
+      ? findLastSavedGeneration(this.#path, this.#loaded.seal)
+      : undefined;
     return {
       Path: this.#path,
       ...this.#checkFile(),
@@ -221,11 +228,17 @@ export class ServerSeal {
       Slots: slots.map((slot) => this.#describeSlot(slot)),
       RemovedSlots: removed.map(describeFormer),
       Retired,
+      ...(lastSaved !== undefined && { LastSavedGeneration: lastSaved }),
       ...(Copies.length > 0 && { Copies }),
       ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
       ...(keyHostSince !== undefined && { KeyHostSince: keyHostSince }),
     };
+  }
+
+  /** On a cluster, the operator installs each change, and so also saves it. */
+  #mustBeSaved(): boolean {
+    return this.#hasRecoveryFolder && this.#nextPath === undefined;
   }
 
   /** Reports why the next start could not open the data with the seal's file. */
@@ -335,6 +348,7 @@ export class ServerSeal {
     const { change, next } = prepared;
     this.#prepared = undefined;
     unlinkSync(requirePermit(this.#path, change, this.#place));
+    if (this.#mustBeSaved()) beginUnsavedChange(this.#path, this.#loaded.seal);
     const { generation, slots: before } = this.#loaded.seal;
     if (next.seal.generation > generation && this.#nextPath === undefined) {
       this.#requireUnchanged();

@@ -53,6 +53,11 @@ export const sealShape = structure(
     /** The seals of earlier generations that are still beside this one, or in the data folder. */
     Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
     /**
+     * Set while the seal has a change that is not known to be saved off the machine: the generation of the
+     * last saved copy. A machine without a recovery folder never sets it.
+     */
+    LastSavedGeneration: count,
+    /**
      * Other files in the data folder whose names begin with `seal`, such as one that was copied instead of
      * moved.
      */
@@ -73,7 +78,7 @@ export const sealShape = structure(
      */
     KeyHostSince: count,
   },
-  ['FileProblem', 'Rotated', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
+  ['FileProblem', 'Rotated', 'LastSavedGeneration', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];

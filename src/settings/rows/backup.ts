@@ -26,6 +26,17 @@ export const backupRows = {
     isShared: false,
     restoredFrom: { folder: 'fails' },
   }),
+  allowSingleDisk: setting({
+    takes: '<yes|no>',
+    description:
+      'for a test, accept that the backup or the recovery folder shares a disk with the data or the seal, so that losing that disk loses everything',
+    default: 'no',
+    parse: oneOf(['yes', 'no']),
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+    restoredFrom: { folder: 'harmless' },
+  }),
   backupEndpoint: setting({
     takes: '<url>',
     description:

@@ -64,7 +64,7 @@ export const sealRows = {
   }),
   recoveryFolder: folder({
     description:
-      'the recovery folder, which contains the copy of the seal that `lockholm doctor` checks; its disk does not need to stay connected',
+      'the recovery folder, in which the commands that change the seal save its copy; its disk does not need to stay connected',
     // The custody report checks whether the seal's copy is still on the machine.
     access: 'list',
     monitoredAs: null,

@@ -66,7 +66,7 @@ export async function buildSite() {
   }
 
   const init = await runPrinted(
-    'lockholm init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody ' +
+    'lockholm init --folder server --backup backup --recovery-folder safe --allow-single-disk yes --jurisdiction DE --provider nobody ' +
       `--admin-listen 127.0.0.1:0 --console-listen off --tls auto --listen ${await freeAddress()}`,
     { cwd },
   );

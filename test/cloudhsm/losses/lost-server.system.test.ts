@@ -77,7 +77,7 @@ before(async () => {
   connectDisk();
   await run(
     'lockholm init --folder machine/server --backup backup --recovery-folder disk/safe --account 111122223333 --hsm-allow-list 127.0.0.1 ' +
-      `--jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} --admin-listen 127.0.0.1:0 --console-listen off`,
+      `--allow-single-disk yes --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} --admin-listen 127.0.0.1:0 --console-listen off`,
     home,
   );
   // The operator has credentials that work while the recovery folder is in its safe.
@@ -239,23 +239,67 @@ test('a secrets file that is missing from the connected recovery folder fails th
   assert.doesNotMatch(await problems(), /RecoveryFolderOutdated/);
 });
 
-test('a new unlock code or password fails the checks, until the recovery folder’s file has it', async () => {
-  const login = `--cluster-id ${basename(secrets, '.txt')} --user admin --password-file ${secrets}`;
-  const assertOutdatedUntil = async (line: RegExp, replacement: string) => {
-    await waitFor('the problem', async () => (await problems()).includes('HsmSecretsNotCopied'));
-    const advice = printedCommand(await run('lockholm status', home, 1), 'key-store unlock');
-    const check = advice.replace('COPY', 'disk/safe');
-    assert.match(await run(check, company, 3), /does not have the current/);
-    assert.match(await problems(), /HsmSecretsNotCopied/);
-    writeFileSync(at(secrets), readFileSync(at(secrets), 'utf8').replace(line, replacement));
-    await run(check, company);
-    await waitFor('its end', async () => !(await problems()).includes('HsmSecretsNotCopied'));
-  };
+const loginWith = (file: string): string =>
+  `--cluster-id ${basename(secrets, '.txt')} --user admin --password-file ${file}`;
+const secretOf = (name: string) =>
+  new RegExp(`^${name}: (.*)`, 'm').exec(readFileSync(at(secrets), 'utf8'))?.[1];
+
+test('a new unlock code or password is saved in the recovery folder, beside the former one', async () => {
+  const login = loginWith(secrets);
+  const before = ['unlock-code', 'password'].map(secretOf);
   const replaced = await run(`lockholm hsm unlock-code replace ${login}`, company);
   const [, code] = /New unlock code: (.*)/.exec(replaced) ?? assert.fail(replaced);
-  await assertOutdatedUntil(/^unlock-code: /m, `unlock-code: ${code}\nformer-unlock-code: `);
   await run(`echo new-password | lockholm hsm user change-password ${login} --new-password-file -`, company);
-  await assertOutdatedUntil(/^password: .*/m, 'password: new-password');
+  assert.deepEqual(['unlock-code', 'password'].map(secretOf), [code, 'new-password']);
+  assert.deepEqual(['former-unlock-code', 'former-password'].map(secretOf), before);
+  assert.doesNotMatch(await problems(), /HsmSecretsNotCopied/);
+});
+
+test('a password that the HSMs refuse is not saved', async () => {
+  const before = readFileSync(at(secrets), 'utf8');
+  await run(
+    `echo its-password | lockholm hsm user create --username eve --role crypto-user ${loginWith(secrets)} --new-password-file -`,
+    company,
+  );
+  const asEve = `--cluster-id ${basename(secrets, '.txt')} --user eve --password-file - --new-password-file -`;
+  await run(
+    `printf 'its-password\\nnot-allowed\\n' | lockholm hsm user change-password --username admin ${asEve}`,
+    company,
+    1,
+  );
+  assert.equal(readFileSync(at(secrets), 'utf8'), before);
+});
+
+test('without the recovery folder, a secret changes only if the user names another place', async () => {
+  cpSync(at(secrets), at('moved.txt'));
+  const login = loginWith('moved.txt');
+  disconnectDisk();
+  try {
+    assert.match(await run(`lockholm hsm unlock-code replace ${login}`, company, 2), /--unlock-code-file/);
+    const change = `echo other-password | lockholm hsm user change-password ${login} --new-password-file -`;
+    assert.match(await run(change, company, 2), /not connected.*--new-password-file/s);
+    await run(`lockholm hsm unlock-code replace ${login} --unlock-code-file code.txt`, company);
+  } finally {
+    connectDisk();
+  }
+  await waitFor('the problem', async () => (await problems()).includes('HsmSecretsNotCopied'));
+  const advice = printedCommand(await run('lockholm status', home, 1), 'key-store unlock');
+  const check = advice.replace('COPY', 'disk/safe');
+  assert.match(await run(check, company, 3), /does not have the current/);
+  const line = `unlock-code: ${readFileSync(at('code.txt'), 'utf8')}former-unlock-code: `;
+  writeFileSync(at(secrets), readFileSync(at(secrets), 'utf8').replace(/^unlock-code: /m, line));
+  await run(check, company);
+  await waitFor('its end', async () => !(await problems()).includes('HsmSecretsNotCopied'));
+});
+
+test('the unlock code of a separate holder is not copied to the recovery folder', async (t) => {
+  const complete = readFileSync(at(secrets), 'utf8');
+  const withoutCode = complete.replace(/^.*unlock-code: .*\n/gm, '');
+  writeFileSync(at(secrets), withoutCode);
+  const replaced = await run(`lockholm hsm unlock-code replace ${loginWith(secrets)}`, company);
+  const [, code] = /New unlock code: (.*)/.exec(replaced) ?? assert.fail(replaced);
+  t.after(() => writeFileSync(at(secrets), complete.replace(/^unlock-code: .*/m, `unlock-code: ${code}`)));
+  assert.equal(readFileSync(at(secrets), 'utf8'), withoutCode);
 });
 
 test('a tenant’s HSM host uses its own recovery folder, and its doctor reports secrets that stay on it', async (t) => {

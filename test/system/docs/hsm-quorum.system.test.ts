@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, hash, randomBytes } from 'node:crypto';
 import { readdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
@@ -287,7 +287,12 @@ test('one administrator cannot add another, and the repeated command finds the H
 
 test('the holder gets a new unlock code, which is in no file of an administrator', async () => {
   await approveAs('carol', await run(replaceCode, { home: 'holder', exitCode: 1 }));
-  const output = await run(replaceCode, { home: 'holder' });
+  // Even a machine whose recovery folder has the secrets file must not save this code.
+  await writeFile(path('with-folder.yaml'), `data: ${data}\nrecovery-folder: ${dirname(secretsFile())}\n`);
+  const output = await run(replaceCode, {
+    home: 'holder',
+    env: { LOCKHOLM_CONFIG: path('with-folder.yaml') },
+  });
   unlockCode = /New unlock code: (\S+)/.exec(output)?.[1] ?? '';
   assert.match(output, /change-password --user bob.*Key=lockholm:secrets-on,Value=holder/s);
   assert.notEqual(savedSecrets().unlockCode, unlockCode);

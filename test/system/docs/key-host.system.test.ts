@@ -155,7 +155,7 @@ class Machine {
   }
 }
 
-const SERVER_LISTEN = `--admin-listen 127.0.0.1:${adminPort} --console-listen off`;
+const SERVER_LISTEN = `--allow-single-disk yes --admin-listen 127.0.0.1:${adminPort} --console-listen off`;
 const CREDENTIALS = at('server/media/safe/lockholm/credentials');
 const server = new Machine('server');
 const keyHost = new Machine('key-host');

@@ -29,7 +29,7 @@ const SSH = `ssh -p ${sshPort} -o StrictHostKeyChecking=no -o UserKnownHostsFile
 
 await server.run(`
   lockholm init --listen 127.0.0.1:${sshPort + 1} --admin-listen 127.0.0.1:${sshPort + 2} \\
-    --public-url https://localhost:${sshPort + 1} --backup /mnt/backups/lockholm --jurisdiction DE --provider nobody
+    --public-url https://localhost:${sshPort + 1} --backup /mnt/backups/lockholm --allow-single-disk yes --jurisdiction DE --provider nobody
   setsid runuser -u lockholm -- lockholm serve --config /etc/lockholm.yaml > server.log 2>&1 < /dev/null &
   getent passwd sshd || useradd --system sshd
   mkdir /run/sshd /var/empty

@@ -175,7 +175,10 @@ async function setUpServer(): Promise<void> {
     read('docs/deployment/tls-and-proxies.md'),
   )?.[1];
   const init = setUp
-    .replace(/--public-url \S+/, `${forProxy} --folder /etc/lockholm --data /var/lib/lockholm/data`)
+    .replace(
+      /--public-url \S+/,
+      `${forProxy} --folder /etc/lockholm --data /var/lib/lockholm/data --allow-single-disk yes`,
+    )
     .replace(/\/(?:mnt|media)\//g, '/var$&')
     .replace(/^systemctl .*/m, '');
   await asOperator(`for name in ana ben cho; do ssh-keygen -q -t ed25519 -N '' -f $name; done\n${init}`);

@@ -76,7 +76,6 @@ part('it sets up a server on its own machine, with its identity provider', async
       .replace(/--provider .* --provider-jurisdiction \S+/, '--provider nobody --sign-in-ca provider.pem')
       .replace('111122223333', ACCOUNT),
   );
-  assert.doesNotMatch(summary, /NOT FIT/);
   loginLine = printed(summary, /lockholm login https:.*/);
   assert.match(await root.type(block('deployment/production-setup', 'backup drill')), /No problems\./);
 });

@@ -51,7 +51,6 @@ test('five commands and three signatures give a server on which doctor is clean'
   await server.run(`for name in ana ben cho; do ssh-keygen -q -t ed25519 -N '' -f $name; done`);
   const output = await server.run(setUp);
   assert.match(output, /Keep one thing: the recovery folder, \S+safe\/lockholm\./);
-  assert.doesNotMatch(output, /NOT FIT/);
   assert.deepEqual(await problems(), ['drill', 'custodians']);
   await server.run(sign);
   const checked = await server.run(finish);

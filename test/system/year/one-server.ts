@@ -1,10 +1,8 @@
-/** One server that `lockholm init` has made, with its own CA and a backup folder. */
-import { copyFileSync, readdirSync, renameSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Machine } from './machine.ts';
 import { bytesIn } from './resources.ts';
-import { addressOf, dataOf, Site, sealOf } from './site.ts';
+import { addressOf, dataOf, Site } from './site.ts';
 import { folderAt, type Sizes, sqliteIn } from './storage.ts';
 
 export class OneServer extends Site {
@@ -24,10 +22,6 @@ export class OneServer extends Site {
 
   async rotateSeal(): Promise<void> {
     await this.runApproved('seal rotate --yes');
-    const seal = sealOf(this.operator);
-    copyFileSync(seal, join(this.recovery, 'seal'));
-    for (const name of readdirSync(dirname(seal)).filter((each) => each.includes('.generation-')))
-      renameSync(join(dirname(seal), name), join(this.recovery, name));
   }
 
   async replaceServer(): Promise<void> {

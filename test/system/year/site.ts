@@ -123,7 +123,7 @@ export abstract class Site {
     await operator.run(
       `init --folder server --public-url ${this.endpoints[0]} --listen ${addressOf(1)}:4566 ${flags} ` +
         `--admin-listen ${addressOf(1)}:9566 --console-listen off --recovery-folder ${this.recovery} ` +
-        '--jurisdiction DE --provider nobody --hsm-allow-list 127.0.0.0/8 --custodians ana.pub,ben.pub,cho.pub ' +
+        '--allow-single-disk yes --jurisdiction DE --provider nobody --hsm-allow-list 127.0.0.0/8 --custodians ana.pub,ben.pub,cho.pub ' +
         `--legal-orders yes --notice-delay-days 90 --audit-retention-days ${periods.log} ` +
         `--backup-days ${periods.backup} --domain-key-rotation-days ${periods.domainKey}`,
     );

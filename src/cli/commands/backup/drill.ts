@@ -13,6 +13,7 @@ import { type DrillCounts, HSM_CLUSTERS } from '@lockholm/server/drill-record';
 import { type Command, type CommandUnknownOpts, InvalidArgumentError } from 'commander';
 import { callOperator, ServerNotRunning } from '../../client/operator-client.ts';
 import type { Flags } from '../../program/program.ts';
+import { prepareProof } from '../../setup/seal-holder.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { announceOutage } from '../../terminal/outage.ts';
 import { print, printFacts, printJson, quoteForShell } from '../../terminal/output.ts';
@@ -53,9 +54,12 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
       '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
     )
     .action(async ({ scratch, json }) => {
-      const result = await runWithProgress(run, settingFlags(command), command, scratch);
+      const flags = settingFlags(command);
+      const recordProof = flags.data && flags.seal ? prepareProof(flags.data, flags.seal) : undefined;
+      const result = await runWithProgress(run, flags, command, scratch);
       (json ? showJson : showText)(result);
       if (!result.passed) throw drillFailure(result);
+      recordProof?.();
     });
 }
 

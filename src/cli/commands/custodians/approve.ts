@@ -13,6 +13,7 @@ import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
+import { withSaveOption } from '../seal/destination.ts';
 import { runSigned } from './run.ts';
 
 export function registerApprove(program: Command): void {
@@ -28,7 +29,7 @@ export function registerApprove(program: Command): void {
     )
     .option('--run', 'also run the request on the server, if yours is the last required signature')
     .option('--yes', 'do not ask for confirmation');
-  addServerOptions(command).action(async (path, options) => {
+  addServerOptions(withSaveOption(command)).action(async (path, options) => {
     const { key, yes, run, json } = options;
     if (run && path === '-')
       throw new Failure('--run needs a file, which keeps your signature if the server refuses.', EXIT_USAGE);

@@ -11,6 +11,7 @@ import { readText } from '../../client/approval-files.ts';
 import { howToRun } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { callUnchecked } from '../../client/operator-client.ts';
+import { sealChangeOf } from '../../client/seal-permit.ts';
 import { addServerOptions, type ServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../terminal/output.ts';
@@ -21,8 +22,10 @@ import { showSuspended } from '../account/suspend.ts';
 import { showPromoted } from '../backup/promote.ts';
 import { HSM_HOST_MARKED_LOST, VOLUME_HOST_MARKED_LOST } from '../machine/mark-lost.ts';
 import { collectArchive } from '../orders/archive.ts';
+import { type SaveOptions, withSaveOption } from '../seal/destination.ts';
 import { followRotation } from '../seal/rotate.ts';
-import { showChanged } from '../seal/show.ts';
+import { prepareSaving, type SaveSeal } from '../seal/save.ts';
+import { finishChange } from '../seal/show.ts';
 import { submitFinding } from './review.ts';
 
 /** Shows an operation's result. `path` is the request's file or `-`, and `input` is the operation's input. */
@@ -65,9 +68,6 @@ const followUps: FollowUps = {
   SuspendAccount: (result, data) => showSuspended(result, data),
   ResumeAccount: (facts, data) => showResumed(facts, data),
   PutRules: () => print('The rules are in force.'),
-  AddSealSlot: (state, data) => showChanged(state, data),
-  RemoveSealSlot: (state, data) => showChanged(state, data),
-  RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
 };
 
 /** The follow-ups for `--json`. Only operations that set an exit code need one. */
@@ -75,8 +75,14 @@ const jsonFollowUps: FollowUps = {
   PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
   SuspendAccount: (result, data) => showSuspended(result, data, true),
   ResumeAccount: (facts, data) => showResumed(facts, data, true),
-  RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
 };
+
+/** The follow-ups of the changes of the seal, with or without `--json`. */
+const sealFollowUps = (save: SaveSeal, json: boolean | undefined): FollowUps => ({
+  AddSealSlot: (state, data) => finishChange(state, data, save, json),
+  RemoveSealSlot: (state, data) => finishChange(state, data, save, json),
+  RotateSeal: (state, data, _path, input) => followRotation(state, data, input, save, json),
+});
 
 const rotateNext = (data: string): string =>
   'With the present seal, a backup from before today starts without custodians. Replace the seal next, which needs the ' +
@@ -87,7 +93,7 @@ export function registerRun(program: Command): void {
     .command('run')
     .description('Run an approved request, or record a signed finding')
     .argument('<file>', 'the signed request or finding, or - for standard input', parsePath);
-  addServerOptions(command).action(async (path, options) =>
+  addServerOptions(withSaveOption(command)).action(async (path, options) =>
     runSigned(parseSignedFile(await readText(path)), path, options),
   );
 }
@@ -96,16 +102,18 @@ export function registerRun(program: Command): void {
 export async function runSigned(
   file: SignedFile,
   path: string,
-  { data, json }: ServerOptions,
+  options: ServerOptions & SaveOptions,
 ): Promise<void> {
+  const { data, json } = options;
   if (file.finding !== undefined) return submitFinding(data, file, json);
   const { id, operation, input } = file.statement;
   if (operation === 'RetrieveObjects')
     throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, path, data)}.`);
+  const save = sealChangeOf(operation, input) && (await prepareSaving(options, input.Stolen === true));
+  const usual = json ? jsonFollowUps : followUps;
+  const known = save ? sealFollowUps(save, json) : usual;
   // The cast is needed because the operation's name comes from the file, so its output type is unknown.
-  const followUp = ((json ? jsonFollowUps : followUps) as Readonly<Record<string, FollowUp<object>>>)[
-    operation
-  ];
+  const followUp = (known as Readonly<Record<string, FollowUp<object>>>)[operation];
   const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
   try {
     if (followUp !== undefined) await followUp(output, data, path, input);

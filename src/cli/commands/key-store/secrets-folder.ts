@@ -6,12 +6,10 @@
  * home folder is the default on other machines, and for a server without a backup, such as the trial server.
  */
 
-import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { IN_RECOVERY_FOLDER } from '@lockholm/base/aws/secrets-tag';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import { existingPart, isWithin } from '@lockholm/base/files/disks';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { listOf } from '@lockholm/base/text/comma-list';
 import { HSM_HOST } from '@lockholm/keys/hosts/preshared-key';
@@ -22,22 +20,14 @@ import { isSameMachine } from '../../hsm-client/own-host.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { isLocal, tagSecrets } from '../../hsm-client/secrets-location.ts';
 import { isAtServerAddress, requireOverride, runItOn } from '../../hsm-client/secrets-reader.ts';
-import { layoutFor } from '../../installation/layout.ts';
-import { readAsRestored } from '../../installation/outdated-copy.ts';
-import {
-  findFileBeside,
-  findSettingsFile,
-  installedPlaces,
-  isOwnFile,
-  realPathOf,
-} from '../../installation/settings-file.ts';
 import { createPrivateFolder } from '../../installation/user-state.ts';
-import { configFileOf } from '../../program/program.ts';
 import {
   findDiskFault,
+  findInstallations,
   findRecoveryFolderFault,
   type Installation,
   isConnected,
+  isInside,
 } from '../../setup/recovery-disk.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { listHsmMachines, type MachineListing } from './machine-options.ts';
@@ -49,23 +39,6 @@ export interface SecretsFolder {
   readonly outlastsHost: boolean;
   /** The recovery folder of the tenant's HSM host, if this machine is one. It has the host's recovery key. */
   readonly hostsFolder: string | undefined;
-}
-
-/** Returns the servers and hosts on this machine that have a recovery folder, as far as this user can see. */
-export function findInstallations(data: string): readonly Installation[] {
-  const files = [
-    configFileOf(data),
-    findSettingsFile(undefined),
-    findFileBeside(data),
-    ...installedPlaces(),
-    layoutFor(undefined, 'user').settings,
-  ].flatMap((file) => (file === undefined ? [] : realPathOf(resolve(file))));
-  return [...new Set(files)].filter(isOwnFile).flatMap((file) => {
-    const settings = readAsRestored(file, file);
-    // A copy of a configuration file may be on any machine, but the data folder is not.
-    if (!settings?.recoveryFolder || !existsSync(settings.data)) return [];
-    return { file, settings, recoveryFolder: settings.recoveryFolder };
-  });
 }
 
 /** Returns the installation of the server that `api` calls, if that is on this machine. */
@@ -88,10 +61,6 @@ async function findTenantHost(machines: readonly model.HsmMachine[], data: strin
   }
   return undefined;
 }
-
-/** Whether `path`, which need not exist yet, is in the recovery folder. */
-const isInside = (path: string, { recoveryFolder }: Installation): boolean =>
-  isWithin(realPathOf(existingPart(resolve(path))), realPathOf(recoveryFolder));
 
 /** Returns the installation of the server that `api` calls, if `path` is in its recovery folder. */
 export async function findServerKeeping(

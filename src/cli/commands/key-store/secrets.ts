@@ -24,9 +24,9 @@ import {
   type ReaderOptions,
   type SecretsReader,
 } from '../../hsm-client/secrets-reader.ts';
+import { findInstallations } from '../../setup/recovery-disk.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { isSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
-import { findInstallations } from './secrets-folder.ts';
 
 export interface ClusterSecrets {
   /** The administrator whose password this is. */

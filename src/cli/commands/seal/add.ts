@@ -6,9 +6,10 @@ import { withRequestOptions, writeRequest } from '../../client/approval-request.
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { printJson } from '../../terminal/output.ts';
+import { withSaveOption } from './destination.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
-import { showChanged } from './show.ts';
+import { prepareSaving } from './save.ts';
+import { finishChange } from './show.ts';
 
 export function registerAdd(seal: Command): void {
   const command = seal
@@ -27,25 +28,26 @@ export function registerAdd(seal: Command): void {
       '--off-disk',
       'declare to doctor that a copy of the machine’s disks is not enough to use this slot, as with a TPM',
     );
-  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Kind, holders, options) => {
-    const { data, json, threshold, offDisk } = options;
-    if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
-      throw new Failure('--threshold takes a number.', EXIT_USAGE);
-    if (Kind === 'quorum' && threshold === undefined)
-      throw new Failure('A quorum needs --threshold: how many of its share holders open it.', EXIT_USAGE);
-    const slot: NewSlot = {
-      Kind,
-      ...(offDisk && { OffDisk: true }),
-      ...(threshold !== undefined && { Threshold: Number(threshold) }),
-      ...(holders.length > 0 && { Holders: holders.map(parseHolder) }),
-    };
-    if (options.permit) return permitForServer(data, { change: 'add', slot });
-    // With `--request`, only write a request for multi-party approval.
-    if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
-    const state = await callOperator(data, 'AddSealSlot', slot);
-    if (json) printJson(state);
-    else showChanged(state, data);
-  });
+  addServerOptions(withSaveOption(withPermitOption(withRequestOptions(command)))).action(
+    async (Kind, holders, options) => {
+      const { data, json, threshold, offDisk } = options;
+      if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
+        throw new Failure('--threshold takes a number.', EXIT_USAGE);
+      if (Kind === 'quorum' && threshold === undefined)
+        throw new Failure('A quorum needs --threshold: how many of its share holders open it.', EXIT_USAGE);
+      const slot: NewSlot = {
+        Kind,
+        ...(offDisk && { OffDisk: true }),
+        ...(threshold !== undefined && { Threshold: Number(threshold) }),
+        ...(holders.length > 0 && { Holders: holders.map(parseHolder) }),
+      };
+      if (options.permit) return permitForServer(data, { change: 'add', slot });
+      // With `--request`, only write a request for multi-party approval.
+      if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
+      const save = await prepareSaving(options);
+      await finishChange(await callOperator(data, 'AddSealSlot', slot), data, save, json);
+    },
+  );
 }
 
 /** Parses NAME=RECIPIENT. The error omits the argument, because it may be a private key. */

@@ -6,6 +6,7 @@
  * and that no check would find. If the command is repeated after the seal was erased, it only updates the
  * file.
  */
+
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -16,6 +17,7 @@ import { actAsOwner } from '@lockholm/base/files/folder-owner';
 import { assertDefined } from '@lockholm/base/ids';
 import { addressText } from '@lockholm/base/net/address';
 import { usersNotePath } from '@lockholm/keys/seal/owner';
+import { savedNotePath } from '@lockholm/keys/seal/saved';
 import { nextSealPath } from '@lockholm/keys/seal/server-seal';
 import { otherSeals, type SealReply } from '@lockholm/keys/seal/state';
 import { openCommandKeys, readSealState, useKeyHost } from '@lockholm/server/key-host/commands';
@@ -51,6 +53,7 @@ ${LIMIT_OF_KEY_HOST}
 Next, move the seal’s copy from the recovery folder to the key host’s, and unmount that disk. Start the server, and then:
   lockholm seal rotate --permit  # on the key host
   lockholm seal rotate --yes --config ${quoteForShell(config)}
+  lockholm seal save  # on the key host
   ${declareMachine(host)} --config ${quoteForShell(config)}
   lockholm backup drill --config ${quoteForShell(config)}
   lockholm doctor --config ${quoteForShell(config)}
@@ -164,7 +167,8 @@ async function adoptKey(site: Site): Promise<void> {
 }
 
 async function eraseSeal(seal: string): Promise<void> {
-  for (const path of [nextSealPath(seal), usersNotePath(seal), seal]) await rm(path, { force: true });
+  for (const path of [nextSealPath(seal), usersNotePath(seal), savedNotePath(seal), seal])
+    await rm(path, { force: true });
   await syncFolder(dirname(seal));
 }
 

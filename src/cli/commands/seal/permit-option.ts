@@ -5,8 +5,10 @@
 
 import { PERMIT_MS } from '@lockholm/keys/seal/permit';
 import type { SealChange } from '@lockholm/keys/seal/state';
+import { commandLine } from '../../client/command-line.ts';
 import { permitChange } from '../../client/seal-permit.ts';
 import { describeSeal } from '../../client/seal-state.ts';
+import { findSealHolder } from '../../setup/seal-holder.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { optionGroup } from '../../terminal/options.ts';
 import { print } from '../../terminal/output.ts';
@@ -30,4 +32,8 @@ export async function permitForServer(data: string, change: SealChange): Promise
   print(
     `This change is permitted once, for ${PERMIT_MS / 60_000} minutes. Now run the same command on the server, without --permit.`,
   );
+  if (findSealHolder(data) !== undefined)
+    print(
+      `Then connect this key host’s recovery folder, and run here: ${commandLine({ data }, 'seal', 'save')}`,
+    );
 }

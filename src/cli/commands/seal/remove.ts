@@ -1,11 +1,13 @@
 /** `lockholm seal remove`: removes an unseal method (a slot) from the seal. */
+
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { printJson } from '../../terminal/output.ts';
+import { withSaveOption } from './destination.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
-import { showChanged } from './show.ts';
+import { prepareSaving } from './save.ts';
+import { finishChange } from './show.ts';
 
 export function registerRemove(seal: Command): void {
   const command = seal
@@ -13,12 +15,14 @@ export function registerRemove(seal: Command): void {
     .summary('Remove an unseal method (a slot)')
     .description('Remove an unseal method (a slot). Another slot must have been verified to work.')
     .argument('<slot>', 'the slot’s name, as shown by lockholm seal show');
-  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Id, options) => {
-    if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
-    // With `--request`, only write a request for multi-party approval.
-    if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
-    const state = await callOperator(options.data, 'RemoveSealSlot', { Id });
-    if (options.json) printJson(state);
-    else showChanged(state, options.data);
-  });
+  addServerOptions(withSaveOption(withPermitOption(withRequestOptions(command)))).action(
+    async (Id, options) => {
+      if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
+      // With `--request`, only write a request for multi-party approval.
+      if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
+      const save = await prepareSaving(options);
+      const state = await callOperator(options.data, 'RemoveSealSlot', { Id });
+      await finishChange(state, options.data, save, options.json);
+    },
+  );
 }

@@ -13,9 +13,11 @@ import { waitForRenewal, waitUntilServing } from '../../client/seal-rotation.ts'
 import { addServerOptions } from '../../program/program.ts';
 import { describeUnfinishedRestore } from '../../restore/stolen-progress.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { print, printNotice } from '../../terminal/output.ts';
+import { withSaveOption } from './destination.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
-import { showChanged } from './show.ts';
+import { prepareSaving, type SaveSeal } from './save.ts';
+import { finishChange } from './show.ts';
 
 const STOLEN_WARNING = 'Connections to volumes end, and every account is notified. That cannot be undone.\n';
 const AFTER_THEFT =
@@ -43,9 +45,9 @@ export function registerRotate(seal: Command): void {
     .option('--yes', 'confirm that the server will pause, and that all STS sessions will end')
     .addHelpText(
       'after',
-      '\nExit code 3, with --stolen: the theft is recorded, but stolen credentials still work in active accounts.',
+      '\nExit code 3: the new seal is not saved or, with --stolen, stolen credentials still work in active accounts.',
     );
-  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (options) => {
+  addServerOptions(withSaveOption(withPermitOption(withRequestOptions(command)))).action(async (options) => {
     const { data, json, yes } = options;
     if (options.permit) return permitForServer(data, { change: 'rotate' });
     const input = {
@@ -57,11 +59,12 @@ export function registerRotate(seal: Command): void {
     if (!yes)
       throw new Failure(
         'The server serves no requests while it rotates, all STS sessions and import tokens end, and unencrypted volumes get\n' +
-          'new connection keys. Your copy of the seal must be replaced.\n' +
+          'new connection keys.\n' +
           `${options.stolen ? STOLEN_WARNING : ''}To confirm, repeat this command with --yes.`,
         EXIT_USAGE,
       );
-    await followRotation(await callOperator(data, 'RotateSeal', input), data, input, json);
+    const save = await prepareSaving(options, options.stolen);
+    await followRotation(await callOperator(data, 'RotateSeal', input), data, input, save, json);
   });
 }
 
@@ -73,12 +76,11 @@ export async function followRotation(
   state: SealState,
   data: string,
   { Stolen, LeaveLastCopies }: { readonly Stolen?: unknown; readonly LeaveLastCopies?: unknown },
+  save: SaveSeal,
   json = false,
 ): Promise<void> {
-  const isRotating = state.Next === undefined;
-  const outcome = isRotating ? await waitForRotation(data) : state;
-  if (json) printJson(outcome);
-  else (isRotating ? showRotated : showChanged)(outcome, data);
+  if (state.Next === undefined) await finishRotation(data, save, json);
+  else await finishChange(state, data, save, json);
   if (!json) print(Stolen ? AFTER_THEFT : afterRoutine(data));
   if (LeaveLastCopies)
     printNotice(
@@ -107,17 +109,14 @@ async function showUnsecuredAccounts(data: string, { Next }: SealState, show: ty
   show(['', ...order, ...steps].join('\n'));
 }
 
-async function waitForRotation(data: string): Promise<SealState> {
+async function finishRotation(data: string, save: SaveSeal, json: boolean): Promise<void> {
   printNotice(
     'The server is rotating its seal, and the server log shows the progress. After a crash it resumes at the next start.',
   );
-  const { SealState } = await waitUntilServing(data);
+  const { SealState: state } = await waitUntilServing(data);
+  await finishChange(state, data, save, json);
   await waitForRenewal(data);
-  return SealState;
-}
-
-function showRotated(state: SealState, data: string): void {
-  showChanged(state, data);
+  if (json) return;
   print('\nAn old copy of seal and data cannot decrypt secrets that are created from now on.');
   for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
     print(

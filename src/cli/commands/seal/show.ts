@@ -5,10 +5,11 @@
 import { type SealState, type SlotState, slotDescription, waitingFor } from '@lockholm/keys/seal/state';
 import type { Command } from 'commander';
 import { callOperator } from '../../client/operator-client.ts';
-import { sealAdvice } from '../../client/seal-state.ts';
+import { describeSeal, sealAdvice } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { EXIT_FAILURE } from '../../terminal/failure.ts';
-import { printFacts, printJson } from '../../terminal/output.ts';
+import { EXIT_FAILURE, EXIT_INCOMPLETE } from '../../terminal/failure.ts';
+import { print, printFacts, printJson } from '../../terminal/output.ts';
+import type { SaveSeal } from './save.ts';
 
 export function registerShow(seal: Command): void {
   const command = seal
@@ -38,12 +39,25 @@ export const slotText = (slot: SlotState): string =>
   `${slot.Id}: ${slotDescription(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
 
 /**
- * Shows the result of a change. On a node of a high-availability cluster, the result is a new seal file that
- * is not yet in use.
+ * Saves the changed seal, and shows the result. On a node of a high-availability cluster, the result is a new
+ * seal file that is not yet in use.
  */
-export const showChanged = (state: SealState, data: string): void =>
+export async function finishChange(
+  changed: SealState,
+  data: string,
+  save: SaveSeal,
+  json = false,
+): Promise<void> {
+  const copy = await save();
+  const state = copy === undefined ? changed : await describeSeal(data);
+  const isUnsaved = state.LastSavedGeneration !== undefined;
+  if (isUnsaved && state.KeyHost === undefined) process.exitCode = EXIT_INCOMPLETE;
+  if (json) return printJson(state);
+  const hasNoRecoveryFolder = copy === undefined && !isUnsaved && state.Next === undefined;
   showSeal(
     state,
     data,
-    ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']),
+    ...(hasNoRecoveryFolder ? ['replace your copy of the seal now, because no backup has it'] : []),
   );
+  if (copy !== undefined) print(`\nThe seal is saved as ${copy}.`);
+}

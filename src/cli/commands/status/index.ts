@@ -66,7 +66,7 @@ export function registerStatus(program: Command, settingsFor: (flags: Flags) => 
     try {
       const flags = givenFlags(self);
       const settings = settingsFor(flags);
-      const local = await findRecoveryProblems(status, settings, findSettingsFile(flags.config));
+      const local = findRecoveryProblems(status, settings, findSettingsFile(flags.config));
       showStatus({ ...status, Problems: [...status.Problems, ...local] }, settings, options);
     } catch (error) {
       // A TypeError means that the server runs another version, whose status can lack any field.

@@ -6,7 +6,8 @@ import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { counted } from '@lockholm/base/text/counted';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import type { Settings } from '@lockholm/settings/settings';
-import { findMissedRotation, findOutdatedCopies } from '../../doctor/recovery-copies.ts';
+import { findOutdatedCopies } from '../../doctor/recovery-copies.ts';
+import { findSharedDisks } from '../../installation/shared-disks.ts';
 import { rootProfileOf, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
 import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import { quoteForShell } from '../../terminal/output.ts';
@@ -17,18 +18,39 @@ type Problem = Status['Problems'][number];
 const isOfServer = ({ Seal, SealState }: Status, settings: Settings): boolean =>
   settings.keyHost === null ? settings.seal === Seal.Path : SealState.KeyHost !== undefined;
 
-/** Returns the problems of the recovery folder, which the server cannot see. */
-export async function findRecoveryProblems(
+/** Returns the problems of the recovery folder and of the disks, which the server cannot see. */
+export function findRecoveryProblems(
   status: Status,
   settings: Settings,
   settingsFile: string | undefined,
-): Promise<readonly Problem[]> {
+): readonly Problem[] {
   if (!isOfServer(status, settings)) return [];
-  const { SealState, HsmClusters } = status;
   const file = settingsFile && resolve(settingsFile);
-  const missed = await findMissedRotation(settings, SealState.Generation);
-  const findings = [...(missed ? [missed] : []), ...findOutdatedCopies(settings, file, HsmClusters)];
-  return findings.map(({ Detail, Command }) => ({
+  return [...findSingleDisk(settings, file), ...describeOutdatedCopies(settings, file, status)];
+}
+
+function findSingleDisk(settings: Settings, file: string | undefined): readonly Problem[] {
+  const { recoveryFolder } = settings;
+  if (recoveryFolder === null) return [];
+  // The mount point of a disconnected folder is on another disk than the folder.
+  const isConnected = existsSync(join(recoveryFolder, SETTINGS_COPY));
+  const accept = `lockholm admin set allow-single-disk=yes --reload${file ? ` --config ${quoteForShell(file)}` : ''}`;
+  return findSharedDisks(isConnected ? settings : { ...settings, recoveryFolder: null }).map(({ text }) => ({
+    Kind: 'SingleDisk',
+    Alert: 'SingleDisk',
+    Level: 'warning',
+    Summary: 'The loss or theft of one disk could destroy or reveal the data.',
+    Detail: text,
+    Advice: `\`lockholm doctor\` shows how to move the folder. To accept the risk on a test server, run \`${accept}\`.`,
+  }));
+}
+
+function describeOutdatedCopies(
+  settings: Settings,
+  file: string | undefined,
+  { HsmClusters }: Status,
+): readonly Problem[] {
+  return findOutdatedCopies(settings, file, HsmClusters).map(({ Detail, Command }) => ({
     Kind: 'RecoveryFolderOutdated',
     Alert: 'RecoveryFolderOutdated',
     Level: 'warning',

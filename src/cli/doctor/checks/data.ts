@@ -5,6 +5,7 @@
  * The *recovery folder* holds what a restore needs besides the backup, such as copies of the seal and the
  * configuration file. Its disk is normally disconnected and kept in a safe.
  */
+
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DAY_MS } from '@lockholm/base/clock';
@@ -18,10 +19,21 @@ import { COMPANY } from '@lockholm/platform/auth/accounts';
 import { credentialsIn, parseSection } from '@lockholm/platform/bucket/aws-files';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { readLastDrill } from '@lockholm/server/drill-record';
+import type { Settings } from '@lockholm/settings/settings';
 import { callOperator } from '../../client/operator-client.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
+import {
+  type Check,
+  type Finding,
+  fault,
+  NEEDS_SERVER,
+  note,
+  PASSED,
+  passUnless,
+  problem,
+  skipped,
+} from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
 import {
   compareCopies,
@@ -81,6 +93,12 @@ const seal: Check = ({ seals, settings, command, set }) => {
   return passUnless(...findings);
 };
 
+/** Returns a problem that the setting `allow-single-disk` accepts. */
+const sharedDisk = ({ allowSingleDisk }: Settings, text: string, fix: string): Finding => ({
+  ...problem(text, fix),
+  ...(allowSingleDisk === 'yes' && { Level: 'accepted' }),
+});
+
 /** Checks that the recovery folder has a current copy of the seal, on a disk of its own. */
 const sealCopy: Check = (doctorContext) => {
   const { settings, set } = doctorContext;
@@ -100,8 +118,8 @@ const sealCopy: Check = (doctorContext) => {
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
   return passUnless(
-    compareSealCopy(path, copy),
-    beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
+    compareSealCopy(settings, copy),
+    beside !== undefined && sharedDisk(settings, `${copy} is on the same disk as ${beside}.`, move),
     isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move, 'in-memory'),
   );
 };
@@ -178,19 +196,20 @@ async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy
   return seals.some(hasChanged)
     ? fault(
         'The seal has changed, and its copy may be outdated. Connect its disk:',
-        `${renewSealCommand(settings.seal, copy)} && ${prove}`,
+        `${renewSealCommand(settings, copy)} && ${prove}`,
       )
     : skipped(`${copy} is not connected, and the last drill did not prove it.`, prove);
 }
 
-const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
+const backup: Check = ({ settings, set }) => {
+  const { backup: path, data, store } = settings;
   const fix = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
   if (path === null) return problem('There is no backup.', fix, 'none');
   if (isBucketUrl(path))
     return skipped('The backup is in a bucket, so its disks cannot be compared with the server’s.');
   if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, fix, 'in-memory');
   if (store === null && shareDisk(path, data))
-    return problem(`${path} is on the same disk as the data.`, fix);
+    return sharedDisk(settings, `${path} is on the same disk as the data.`, fix);
   return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
 };
 

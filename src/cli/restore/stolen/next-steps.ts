@@ -8,7 +8,7 @@ import { loginLine } from '@lockholm/operator/tls/login-line';
 import { describeSecuring } from '../../client/recovery-steps.ts';
 import type { Layout } from '../../installation/layout.ts';
 import { rootProfileOf } from '../../setup/recovery-folder.ts';
-import { hasSystemd, showSharedDisks, startCommand } from '../../setup/summary.ts';
+import { hasSystemd, startCommand } from '../../setup/summary.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
@@ -67,7 +67,6 @@ export function showCompletion(
   if (stolenSecrets.length > 0 || problems.length > 0 || lostItems > 0) process.exitCode = EXIT_INCOMPLETE;
   print('\nThe compromise is recorded, the seal is rotated, and the recovery folder is up to date.');
   if (problems.length === 0) print('The new backup passed a restore drill.');
-  showSharedDisks(plan);
   if (lostItems > 0)
     printSection('LOST: The restored backup was incomplete. To find the affected data, run:', [
       `lockholm admin scrub --data ${quoteForShell(plan.settings.data)}`,

@@ -190,8 +190,6 @@ function findManualRotation(
           'Install the new seal, stop all nodes, and start them again: docs/deployment/high-availability.md#change-the-seal',
         ]
       : []),
-    ...(hasKeyHost
-      ? ['Copy the new seal to the key host’s recovery folder, and keep the earlier seal there.']
-      : []),
+    ...(hasKeyHost ? ['On the key host, with its recovery folder connected: lockholm seal save'] : []),
   );
 }

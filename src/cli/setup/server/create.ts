@@ -16,15 +16,10 @@ import { hideProxyCredentials, proxyAnswers, withEnvironmentProxies } from '../p
 import type { Answers } from '../questions.ts';
 import { showAdministrators, showLoginLine } from '../sign-in.ts';
 import { runSteps, serverSteps } from '../steps.ts';
-import {
-  showCostOfSeal,
-  showGrowthOfLog,
-  showNextSteps,
-  showSharedDisks,
-  showWhatToKeep,
-} from '../summary.ts';
+import { showCostOfSeal, showGrowthOfLog, showNextSteps, showWhatToKeep } from '../summary.ts';
 import { addSignIn, addsSignIn } from './add-sign-in.ts';
 import { checkIssuer } from './issuer-check.ts';
+import { requireSeparateDisks } from './separate-disks.ts';
 
 /**
  * Sets up a new server, or continues an interrupted setup, and prints the next steps. If the server is
@@ -41,7 +36,9 @@ export async function createServer(flags: Answers, codes: Codes, isDryRun: boole
   if (await addsSignIn(layout, given)) return addSignIn(layout, given, isDryRun);
   if (existsSync(layout.settings) && existsSync(layout.unit)) return reportExistingServer(layout, given);
 
-  const answers = await completeAnswers(given, terminal);
+  const completed = await completeAnswers(given, terminal);
+  // An interrupted run has written its answers, which can no longer change.
+  const answers = existsSync(layout.settings) ? completed : await requireSeparateDisks(completed, terminal);
   if (terminal.input.isTTY)
     print(`\nTo repeat this without questions:\n  ${repeatCommand(answers, codes)}\n`);
   const checkedAnswers = await checkAnswers(withDetected(answers, layout), layout, isDryRun);
@@ -107,7 +104,6 @@ function showSummary(plan: Plan, answers: Answers, isDryRun: boolean): void {
   showWhatToKeep(plan);
   showGrowthOfLog();
   showCostOfSeal(plan);
-  showSharedDisks(plan);
   if (plan.signIn !== undefined && !isDryRun) showLoginLine(plan.settings);
 }
 

@@ -31,7 +31,7 @@ const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/depl
 const ROTATE = [
   'On the key host: lockholm seal rotate --permit',
   ROTATE_SEAL,
-  'Copy the key host’s new seal to its recovery folder, and keep the earlier one there. Never connect that disk to the server.',
+  'On the key host: lockholm seal save',
 ];
 
 /**

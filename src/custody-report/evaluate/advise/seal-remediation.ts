@@ -17,7 +17,13 @@ import {
 } from '@lockholm/custody-rules/facts';
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '@lockholm/custody-rules/names';
 import type { People } from '@lockholm/custody-rules/people';
-import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '@lockholm/custody-rules/seal-steps';
+import {
+  ADD_QUORUM,
+  COST_OF_QUORUM,
+  moveOffMachine,
+  ROTATE_SEAL,
+  TAKE_RECOVERY_FOLDER,
+} from '@lockholm/custody-rules/seal-steps';
 import { isFromColocatedFiles, isQuorum } from '@lockholm/custody-rules/server-vocabulary';
 import { slotHolderFacts } from '../../collect/index.ts';
 import { type Machine, machinesOf } from '../../collect/state.ts';
@@ -71,10 +77,17 @@ export function sealRemediation(
   const folder = isForOperator && !machine.nodes ? quoteForShell(dirname(path)) : 'SEAL_FOLDER';
   const retired = `${inDataFolder ? 'DATA_FOLDER' : folder}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
+  const changes = [...(isAdding ? ADD_QUORUM : []), ...open.map((slot) => `lockholm seal remove ${slot}`)];
+  // With a recovery folder, the commands save the new seal and move the earlier one themselves.
+  const isSavedByCommands = isRotating && machine.hasRecoveryFolder && !machine.nodes;
+  const removals = earlier.filter((step) => step !== ROTATE_SEAL && step !== TAKE_RECOVERY_FOLDER);
   const steps = [
-    ...(isAdding ? ADD_QUORUM : []),
-    ...open.map((slot) => `lockholm seal remove ${slot}`),
-    ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
+    ...(isSavedByCommands
+      ? withRecoveryFolder([...removals, ...changes, ROTATE_SEAL], earlier.includes(TAKE_RECOVERY_FOLDER))
+      : [
+          ...changes,
+          ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
+        ]),
     ...(isAdding ? declareHolders(people) : []),
     ...(machine.nodes ? [ON_EVERY_NODE] : []),
   ];
@@ -92,6 +105,15 @@ export function sealRemediation(
       withNewParties(withoutStoredSeal(before), shareHolderFacts(before)),
   };
 }
+
+const withRecoveryFolder = (steps: readonly string[], isConnected: boolean): readonly string[] =>
+  isConnected
+    ? [...steps, TAKE_RECOVERY_FOLDER]
+    : [
+        'Connect the disk of the recovery folder.',
+        ...steps,
+        'Disconnect that disk, and put it back in its safe.',
+      ];
 
 /** Returns the facts about those who get the shares. They work for the owner if the owner runs the server. */
 function shareHolderFacts(facts: readonly Fact[]): readonly Fact[] {

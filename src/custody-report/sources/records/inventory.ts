@@ -163,7 +163,7 @@ type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 
 export const dataFolderFiles: Files = [
   [/^seal(?:\.new|\.generation-[0-9]+(?:\.new)?)?$/, 'seal'],
-  [/^seal-pin-refused$/, noSecret],
+  [/^(?:seal-pin-refused|\.seal\.saved(?:\.new)?)$/, noSecret],
   [/^key-host-key$/, 'key-host-key'],
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm|\.new)?$/, 'rows'],

@@ -16,13 +16,14 @@ import { print } from '../../../terminal/output.ts';
 import { recordChange } from '../../../terminal/partial-changes.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { stepsAfterReplacement } from '../quorum/unlock-code-holder.ts';
+import { describeSaving, findSavedSecret } from '../saved-secrets.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
 import { recordOutdatedSecrets, recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 const UPDATE_FILE =
-  'If a key store’s secrets file has the old code, change every copy, also in the recovery folder:\n' +
+  'If a key store’s secrets file has the old code, change every copy:\n' +
   'rename its line unlock-code to former-unlock-code, because only that code opens the earlier backups,\n' +
   'and add the line "unlock-code: NEW-CODE".';
 
@@ -50,9 +51,14 @@ export function registerReplace(unlockCode: Command): void {
         const { clusterId } = connection.peer;
         // Whether the cluster requires several administrators to approve key exports.
         const isGuarded = await hasQuorum(connection);
+        // With a quorum, the code is meant for a separate holder.
+        const other = { option: '--unlock-code-file', isGiven: file !== undefined };
+        const saved = isGuarded
+          ? undefined
+          : await findSavedSecret(options.data, clusterId, 'unlock-code', other);
         const { unlockCode: code } = await connection.call('replaceUnlockCode', {});
         await keep(code);
-        await recordOutdatedSecrets(options.data, clusterId);
+        await (saved ? saved.replace(code) : recordOutdatedSecrets(options.data, clusterId));
         await connection
           .call('confirmUnlockCode', { unlockKey: publicKeyOfCode(code) })
           .catch((error: Error) => {
@@ -62,8 +68,9 @@ export function registerReplace(unlockCode: Command): void {
           `The unlock code of ${clusterId}`,
           'was replaced. If you did not get the new code, run the command again before any restart.',
         );
-        await updateClusterProfile(clusterId, { unlockCodeFile: file && resolve(file) });
-        const steps = [isGuarded ? stepsAfterReplacement(clusterId, user) : UPDATE_FILE];
+        await updateClusterProfile(clusterId, { unlockCodeFile: file ? resolve(file) : saved?.file });
+        const manual = isGuarded ? stepsAfterReplacement(clusterId, user) : UPDATE_FILE;
+        const steps = saved ? [describeSaving(saved)] : [KEEP_CODE, manual];
         return { code, clusterId, steps };
       });
     if (file !== undefined) {
@@ -82,5 +89,5 @@ const newCode = (codeOrFile: string): string => `New unlock code: ${codeOrFile}\
 
 const answer = (data: object, { text, ...backup }: NewBackup, steps: readonly string[]): Answer => ({
   data: { ...data, ...backup },
-  text: [KEEP_CODE, text, ...steps].join('\n\n'),
+  text: [text, ...steps].join('\n\n'),
 });
