@@ -47,6 +47,11 @@ copy_part() {
     "${options[@]}" --exclude='*' -- "$from" .new/ || [ $? = 24 ]
 }
 
+# Prints the identity file of a run without its format, which an upgrade of the server may raise.
+identity() {
+  head --bytes=1024 "$1/repository.json" | sed 's/^{"format":[0-9]*,//'
+}
+
 # rclone may overwrite a file in place, so it writes only to .mirror, which shares no file with a run.
 mirror_part() {
   local part=$1 name options=("${@:2}")
@@ -157,7 +162,7 @@ if ! verify; then
 fi
 if [ -n "$previous" ]; then report_damaged_runs >&2; fi
 
-if [ -n "$previous" ] && ! cmp --silent "$previous/repository.json" .new/repository.json; then
+if [ -n "$previous" ] && [ "$(identity "$previous")" != "$(identity .new)" ]; then
   keep ''
   fail "$FOLDER/$run has another repository than $previous. Unless you have replaced it, suspect an attacker."
 fi

@@ -119,16 +119,25 @@ class Archive:
         self.summary = json.loads(summary)
         require(sha256(self.data).hexdigest() == self.summary["records"]["sha256"], f"{name} is damaged")
 
-    def records(self, kind):
+    def records(self, kind, backup_key=None):
         """Yields the other members of the head, and the body, of each record of one kind."""
-        end = 0
-        while end < len(self.data):
-            head_size, body_size = struct.unpack_from(">II", self.data, end)
-            body_start = end + 8 + head_size
-            head = json.loads(self.data[end + 8 : body_start])
-            end = body_start + body_size
-            if head[0] == kind:
-                yield head[1:], self.data[body_start:end]
+        for head, body in split_records(self.data):
+            records = [(head, body)]
+            if head[0] == "encrypted":
+                key = derive(backup_key, "backup-file", body[:32])
+                batch = decrypt(f"{self.name} (is this the right seal?)", key, body[32:], self.name.encode())
+                records = split_records(batch)
+            yield from ((head[1:], body) for head, body in records if head[0] == kind)
+
+
+def split_records(data):
+    end = 0
+    while end < len(data):
+        head_size, body_size = struct.unpack_from(">II", data, end)
+        body_start = end + 8 + head_size
+        head = json.loads(data[end + 8 : body_start])
+        end = body_start + body_size
+        yield head, data[body_start:end]
 
 
 def read_chain(folder):
@@ -157,8 +166,9 @@ class Backup:
         self.folder = folder
         self.rows = {}
         snapshot, first, later = read_chain(folder)
+        backup_key = derive(root_key, "backup-key")
         for archive in [snapshot, *later]:
-            for (table, row_id, version, mac, *_), content in archive.records("row"):
+            for (table, row_id, version, mac, *_), content in archive.records("row", backup_key):
                 if version == 0:
                     self.rows.pop((table, row_id), None)
                 else:

@@ -7,7 +7,7 @@ import type { GoodCopies } from './copies/contract.ts';
 import { inOwnProcess, openGoodCopies } from './copies/open.ts';
 import { accessThrough, repositoryProcess } from './repository/access.ts';
 import type { Repository } from './repository/repository.ts';
-import { repositoryBucket } from './start.ts';
+import { repositoryAccessOf } from './start.ts';
 
 // 1. Choose the behavior of a single server or of a node. A backlog lists what is not backed up yet.
 
@@ -51,7 +51,7 @@ export { type BoundBackup, bindBackup } from './start.ts';
 export type { CleanStop } from './stop/clean-stop.ts';
 export type { Backup } from './write/backup.ts';
 
-/** What opens the server's repository before its writers exist. Only a bucket needs the seal. */
+/** What opens the server's repository before its writers exist. */
 interface RepositoryOwner {
   readonly settings: Settings;
   readonly seal: CallSeal;
@@ -63,7 +63,7 @@ export async function openRepository(
   { settings, seal }: RepositoryOwner,
   closing: AsyncDisposableStack,
 ): Promise<Repository> {
-  const place = { path, bucket: await repositoryBucket(settings, seal) };
+  const place = { path, ...(await repositoryAccessOf(settings, seal)) };
   const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
   return accessThrough(child, new AbortController().signal);
 }
@@ -74,6 +74,6 @@ export async function openCopiesForRepair(
   { settings, seal }: RepositoryOwner,
   authenticator: RowAuthenticator,
 ): Promise<GoodCopies> {
-  const place = { path, bucket: await repositoryBucket(settings, seal) };
+  const place = { path, ...(await repositoryAccessOf(settings, seal)) };
   return openGoodCopies(inOwnProcess(place), authenticator);
 }

@@ -1,9 +1,9 @@
 /**
  * Creates, opens and verifies backup repositories without a running server. Failures are BackupErrors.
  *
- * A repository in a folder is opened with `folderRepository`. A repository in a bucket is encrypted, and so
- * is a copy of that bucket in a folder. Either is an `ObjectStore`, which `bucketRepository` opens with a
- * `RepositoryCipher` made from the seal's backup key.
+ * A repository in a folder is opened with `folderRepository`, and needs a `RepositoryCipher`, made from the
+ * seal's backup key, only for its rows and audit log. A repository in a bucket is encrypted as a whole, and
+ * so is a copy of that bucket in a folder. Either is an `ObjectStore`, which `bucketRepository` opens.
  */
 
 import type { ObjectStore } from './repository/bucket.ts';
@@ -24,6 +24,7 @@ export { bucketRepository, type ObjectStore } from './repository/bucket.ts';
 export { RepositoryCipher } from './repository/cipher.ts';
 export { folderRepository } from './repository/folder.ts';
 export type { WritableRepository } from './repository/repository.ts';
+export { hasUnencryptedPoints } from './repository/unencrypted-points.ts';
 
 // The copies that an off-site backup host has pulled.
 
@@ -43,14 +44,16 @@ type Progress = (bytes: number) => void;
 /**
  * Checks every retained file of a repository against its hash. `place` is the path of a folder, or an
  * encrypted repository, whose files are also authenticated. Damage is reported in the result.
+ * With `cipher`, the result for a folder names the rows that it lacks.
  */
 export async function verifyBackup(
   place: string | { readonly client: ObjectStore; readonly cipher: RepositoryCipher },
   progress: Progress,
+  cipher?: RepositoryCipher,
 ): Promise<VerifyResult> {
   if (typeof place === 'string') {
     const { verifyRepository } = await import('./verify/repository.ts');
-    return verifyRepository(withProgress(folderRepository(place), progress));
+    return verifyRepository(withProgress({ ...folderRepository(place), cipher }, progress));
   }
   const { verifyBucket } = await import('./verify/bucket.ts');
   return verifyBucket(place.client, place.cipher, progress);

@@ -134,17 +134,13 @@ interface ComparisonState {
 
 type WriterParts = Omit<ContinuousParts, 'path' | 'beforeReadSnapshot' | 'term'>;
 
-/** Returns the settings and the key of a repository in a bucket, or undefined for one in a folder. */
-export async function repositoryBucket(
+/** Returns the key that encrypts the server's backups, and the settings of a repository in a bucket. */
+export async function repositoryAccessOf(
   settings: Settings,
   seal: CallSeal,
-): Promise<RepositoryPlace['bucket']> {
-  const place = backupBucket(settings);
-  if (place === undefined) return undefined;
-  return {
-    settings: place,
-    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
-  };
+): Promise<Omit<RepositoryPlace, 'path'>> {
+  const key = assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key');
+  return { key, bucket: backupBucket(settings) };
 }
 
 /**
@@ -154,7 +150,7 @@ export async function repositoryBucket(
 export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> {
   const { settings, live, log, clock, closing, rows, deployment, events, volumeHost } = apiProcess;
   const { data, backup: path } = settings;
-  const bucket = await repositoryBucket(settings, apiProcess.seal);
+  const { key, bucket } = await repositoryAccessOf(settings, apiProcess.seal);
   if (path !== null && !bucket) requireOutside(data, path);
   const stopping = new AbortController();
   const listeners: ((finding: Finding) => void)[] = [];
@@ -164,14 +160,14 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     for (const listener of listeners) listener(finding);
   });
   const onDemand = closing.adopt(
-    new OnDemandBackups(source, events, log, deployment.snapshotOwner(apiProcess.node)),
+    new OnDemandBackups(source, key, events, log, deployment.snapshotOwner(apiProcess.node)),
     (open) => open.stop(),
   );
   const standing: ComparisonState = { isStarted: false };
   const lastCopies = new LastCopies({ ...source, settings, volumeHost, clusters: apiProcess.clusters });
   const describeLeftDisks = async () =>
     lastCopies.describe((await lastCopies.listLeftBehind()).filter(({ kind }) => kind === 'disk'));
-  const parts = { ...writerParts(apiProcess, source, bucket, standing), lastCopies };
+  const parts = { ...writerParts(apiProcess, source, { key, bucket }, standing), lastCopies };
   const continuous = path === null ? undefined : await createWriter(apiProcess, parts, path);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
@@ -186,7 +182,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     return (await continuous?.mayRemove()) ?? true;
   }
 
-  const place = path === null ? undefined : { path, bucket };
+  const place = path === null ? undefined : { path, key, bucket };
   return {
     settings,
     live,
@@ -329,13 +325,13 @@ function openSource(
 function writerParts(
   apiProcess: BackupStart,
   source: BackupSource,
-  bucket: RepositoryPlace['bucket'],
+  access: Omit<RepositoryPlace, 'path'>,
   standing: ComparisonState,
 ): WriterParts {
   const { live, log, guard, domain, suspension, handOver } = apiProcess;
   return {
     source,
-    bucket,
+    ...access,
     guard,
     log,
     isDiskNearlyFull: () => source.deployment.isDiskNearlyFull(source.data),

@@ -139,7 +139,7 @@ const checkRows = (parts: RecoveryParts) =>
 
 function adviseRestore({ settings, database }: RecoveryParts, isKept: boolean): string | undefined {
   // The settings of a kept database may name another repository by now.
-  if (isKept) return restoreCommand({ data: settings.data, backup: 'REPOSITORY' });
+  if (isKept) return restoreCommand({ ...settings, backup: 'REPOSITORY' });
   if (settings.backup === null || database !== undefined) return undefined;
   return restoreCommand(settings, { at: 'TIME' });
 }

@@ -87,7 +87,7 @@ const rules: readonly Rule[] = [
     catches: ['new X509Certificate(pem)', 'createPublicKey({ key: der })', 'createPublicKey(pem)'],
   },
   {
-    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, for a TLS handshake, and for a day of signatures in platform/auth/sigv4/',
+    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups, for a writer of the journal, for a TLS handshake, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
     allowed: [
       'keys/engine/',

@@ -1,4 +1,5 @@
 /** Tiles leave the rows, survive damage and travel in backups, on both stores. The leaves are synthetic. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
@@ -19,7 +20,7 @@ import type { Store } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { joinChanges, untypedTable } from '../../src/platform/database/table.ts';
-import { setUp } from '../backup/fixture.ts';
+import { openSeal, setUp } from '../backup/fixture.ts';
 import { authenticator, emptyDatabase } from '../platform/audit/postgres.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -166,7 +167,7 @@ test('a backup has the bundles whose entries have expired, and restores them int
   await site.shrink();
   site.journal.first = SIZE - 1;
   await save(false);
-  const options = { backup: file(''), tables: [bundleTable] };
+  const options = { backup: file(''), openSeal, tables: [bundleTable] };
 
   const data = join(source.data, 'restored');
   assert.deepEqual((await restoreBackup({ ...options, data })).losses, []);

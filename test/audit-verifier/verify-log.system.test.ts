@@ -212,7 +212,7 @@ test('a restore begins a new log, and approved actions wait for its witness', as
   await assertExit(tenantVerify(server, 'tenant-later'), 0);
   await server.stop();
 
-  await lockholm(['backup', 'restore', path('backup'), '--data', path('restored')]);
+  await lockholm(['backup', 'restore', path('backup'), '--seal', path('seal'), '--data', path('restored')]);
   server = await start('restored');
   const request = await approvedRequest(server.data, 'PromoteServer', { UpToDate: false });
   await assert.rejects(runFile(server.data, request), /does not know this log/);
@@ -248,7 +248,19 @@ test('the tree moves to two nodes on PostgreSQL and back, and the tenant verifie
   async function move(from: TestServer, name: string, ...store: readonly string[]): Promise<TestServer> {
     await assertExit(lockholm(['backup', 'create', path(`to-${name}`), '--data', from.data]), 0);
     await Promise.all(servers.map((each) => each.stop()));
-    await assertExit(lockholm(['backup', 'restore', path(`to-${name}`), '--data', path(name), ...store]), 0);
+    await assertExit(
+      lockholm([
+        'backup',
+        'restore',
+        path(`to-${name}`),
+        '--seal',
+        path('seal'),
+        '--data',
+        path(name),
+        ...store,
+      ]),
+      0,
+    );
     const moved = await start(name, ...store);
     await witness.addLog((await checkpoint(moved)).Key);
     await runApproved(moved.data, 'PromoteServer', { UpToDate: false });

@@ -21,7 +21,8 @@ import { temporaryFolder } from '../platform/audit/sample.ts';
 import type { OpenStore } from '../platform/database/fixtures.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { waitFor } from '../support/polling.ts';
-import { memoryServer } from './in-memory.ts';
+import { decryptArchive } from './clear-text.ts';
+import { cipher, memoryServer } from './in-memory.ts';
 
 const materials = { ...untypedTable('material'), backup: 'sync' } as const;
 const grants = { ...untypedTable('grant'), backup: 'sync' } as const;
@@ -53,10 +54,14 @@ export function backlogSuite(
     const { unguarded, files, source, parts } = memoryServer();
     /** `failing` names the calls to the repository that fail. */
     const state = { failing: [] as string[], refusesInOutage: true };
-    t.mock.method(CallProcess.prototype, 'call', async (call: keyof UnguardedAccess, args: unknown[]) => {
-      if (state.failing.includes(call)) throw new Error('the disk is gone');
-      return Reflect.apply(unguarded[call], undefined, args);
-    });
+    t.mock.method(
+      CallProcess.prototype,
+      'call',
+      async (call: Exclude<keyof UnguardedAccess, 'cipher'>, args: unknown[]) => {
+        if (state.failing.includes(call)) throw new Error('the disk is gone');
+        return Reflect.apply(unguarded[call], undefined, args);
+      },
+    );
 
     /** Starts an API process that has no repository until `startBackup`. */
     async function startApiProcess() {
@@ -102,7 +107,8 @@ export function backlogSuite(
     }
     const isInRepository = (id: string) =>
       [...files].some(
-        ([file, bytes]) => /^(?:points|snapshots)\//.test(file) && bytes.includes(`a/r/k/${id}`),
+        ([file, bytes]) =>
+          /^(?:points|snapshots)\//.test(file) && decryptArchive(cipher, file, bytes).includes(`a/r/k/${id}`),
       );
     return { ...(await startApiProcess()), startApiProcess, store, state, lines, isInRepository };
   }

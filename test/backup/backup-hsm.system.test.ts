@@ -200,7 +200,15 @@ test('a cluster with locked HSMs appears in the status and in errors, but fails 
   assert.equal(incomplete, 3);
   assert.match(await run('backup', 'list'), /Complete, with losses/);
   const { stderr: verified } = await lockholm(['backup', 'verify', path('locked')]);
-  const args = ['backup', 'restore', path('locked'), '--data', path('elsewhere')];
+  const args = [
+    'backup',
+    'restore',
+    path('locked'),
+    '--seal',
+    path('data/seal'),
+    '--data',
+    path('elsewhere'),
+  ];
   const { stderr: restored } = await lockholm(args);
   for (const text of [created, verified, restored]) {
     assert.match(text, new RegExp(`${cluster} may not be in the backup: .*lockholm hsm unlock`));
@@ -221,7 +229,15 @@ test('a damaged cluster backup does not affect other keys', async () => {
   assert.equal(older.code, 3);
   assert.match(older.stderr, /has lost some content/);
   const verified = await lockholm(['backup', 'verify', path('older')]);
-  const restored = await lockholm(['backup', 'restore', path('older'), '--data', path('without')]);
+  const restored = await lockholm([
+    'backup',
+    'restore',
+    path('older'),
+    '--seal',
+    path('data/seal'),
+    '--data',
+    path('without'),
+  ]);
   for (const { code, stderr } of [verified, restored])
     assert.deepEqual([code, stderr.includes(newest)], [3, true]);
   assert.notDeepEqual(await readdir(path('without/hsm-backups')), []);
@@ -255,7 +271,15 @@ test('a key that was created after a reconnect, just before the loss of the mach
   for (const name of ['seal', 'credentials']) await copyFile(path(`data/${name}`), path(`safe/${name}`));
   await rm(path('data'), { recursive: true });
 
-  const restored = await lockholm(['backup', 'restore', path('backup'), '--data', path('data')]);
+  const restored = await lockholm([
+    'backup',
+    'restore',
+    path('backup'),
+    '--seal',
+    path('safe/seal'),
+    '--data',
+    path('data'),
+  ]);
   assert.equal(restored.code, 0, restored.stderr);
   for (const name of ['seal', 'credentials']) await rename(path(`safe/${name}`), path(`data/${name}`));
   await restart();

@@ -86,9 +86,9 @@ test('a lost server is restored from an on-demand backup and the seal', async ()
 
   await kms.send(new DisableKeyCommand({ KeyId: other?.KeyId }));
   await server.kill();
-  const args = ['backup', 'restore', path('backup'), '--data', path('restored')];
+  const args = ['backup', 'restore', path('backup'), '--seal', path('data/seal'), '--data', path('restored')];
   const said = await succeeds(...args);
-  assert.match(said, /seal at \S+\/restored\/seal,.*lockholm serve --data \S+\/restored --listen /s);
+  assert.match(said, /lockholm serve --data \S+\/restored .*--seal \S+\/data\/seal/s);
   assert.match((await lockholm(args)).stderr, /not empty/);
   assert.doesNotMatch(said, /admin set/);
 
@@ -100,6 +100,8 @@ test('a lost server is restored from an on-demand backup and the seal', async ()
     'backup',
     'restore',
     path('backup'),
+    '--seal',
+    path('data/seal'),
     '--data',
     path('switched'),
     '--config',

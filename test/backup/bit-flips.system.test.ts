@@ -43,7 +43,7 @@ for (const place of ['folder', 'bucket']) {
     const { files, flip, restore, copies } = server;
     const { small } = await putObjects(server);
     await server.save();
-    await flip(IDENTITY_FILE, 10);
+    await flip(IDENTITY_FILE, 9);
     await flip((await files.list('ranges'))[0] ?? '', 10_000);
     const names = await Array.fromAsync(listCopies(files));
     await flip(names.find((name) => name.includes('journal+')) ?? '', 70);

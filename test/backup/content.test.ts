@@ -6,6 +6,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { openArchive, readRecords } from '../../src/backup/repository/archive.ts';
+import { encryptRowName } from '../../src/backup/repository/encrypted-records.ts';
 import { withProgress } from '../../src/backup/repository/progress.ts';
 import { copyName } from '../../src/backup/repository/repository.ts';
 import { restoreFromSpans } from '../../src/backup/restore/spans.ts';
@@ -20,7 +21,7 @@ import { openDiskMap } from '../../src/platform/database/sqlite/loader.ts';
 import type { FileRef } from '../../src/platform/database/table.ts';
 import { MissingObject } from '../../src/s3/index.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
-import { failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
+import { cipher, failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
 
 const BYTES = Buffer.from('sealed');
 const generation = 'a'.repeat(32);
@@ -28,7 +29,7 @@ const gmac = new Gmac().update(BYTES).digest();
 const small = { path: 'objects/packs/1', range: { at: 0, size: BYTES.length }, generation, gmac };
 const large = { path: `objects/aa/${generation}`, sizes: { min: 1, max: 9 }, gmac };
 const outage = new BucketError('unavailable', 'the store is down');
-const lost = { lost: 1, lostRows: ['note a'] };
+const lost = { lost: 1, lostRows: [encryptRowName({ cipher }, 'note a')] };
 
 /** `read` stands for every object of the bucket. */
 function setUp(read: () => Promise<Buffer> = async () => BYTES) {

@@ -22,7 +22,7 @@ import { DatabaseDownError } from '../../src/platform/database/contract.ts';
 import type { EventParts } from '../../src/platform/service/server-event.ts';
 import { replaceIncompleteSnapshot } from '../../src/scrub/repository.ts';
 import { createVolatileFolder } from '../support/power-cut.ts';
-import { failWith, hang, ignore, memoryServer, orWaiting, rowOf } from './in-memory.ts';
+import { BACKUP_KEY, failWith, hang, ignore, memoryServer, orWaiting, rowOf } from './in-memory.ts';
 
 const log = new JsonLog('error', ignore);
 const outage = new Error('the disk is gone');
@@ -32,8 +32,11 @@ function setUp(t: TestContext) {
   const server = memoryServer();
   t.mock.timers.enable({ apis: ['setInterval'] });
   t.mock.method(performance, 'now', () => 0);
-  t.mock.method(CallProcess.prototype, 'call', (name: keyof UnguardedAccess, args: unknown[]) =>
-    Reflect.apply(server.unguarded[name], undefined, args),
+  t.mock.method(
+    CallProcess.prototype,
+    'call',
+    (name: Exclude<keyof UnguardedAccess, 'cipher'>, args: unknown[]) =>
+      Reflect.apply(server.unguarded[name], undefined, args),
   );
   const parts = {
     ...server.parts,
@@ -265,7 +268,7 @@ async function setUpOnDemandBackups(t: TestContext) {
   await mkdir(source.data);
   const { promise: recorded, resolve: append } = Promise.withResolvers();
   const events = { clock: source.clock, journal: { append }, encodeEvent: () => ({}) };
-  const snapshots = new OnDemandBackups(source, events as unknown as EventParts, log);
+  const snapshots = new OnDemandBackups(source, BACKUP_KEY, events as unknown as EventParts, log);
   const begin = (path: string, onDemandBackups: string | null = folder) =>
     snapshots.begin(path, { onDemandBackups, seal: join(folder, 'seal') }, ignore);
   return { source, folder, cutPower, snapshots, begin, recorded };

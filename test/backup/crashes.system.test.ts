@@ -14,6 +14,7 @@ import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import { setUp } from './fixture.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 
 const survives = (work: Promise<void>) =>
   work.then(
@@ -98,6 +99,7 @@ test('retention prunes whole days, only while the clock is trusted, and updates 
     {
       source: { ...source, rows, clock: { now: () => day * DAY_MS } },
       path: '',
+      key: BACKUP_KEY,
       days: () => 2,
       continues: () => undefined,
       guard: { check: async (seen) => (day > 4 ? { known: 0, seen, ahead: seen } : undefined) },

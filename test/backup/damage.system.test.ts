@@ -1,4 +1,5 @@
 /** Repositories that lost files, or that an attacker can write to. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import syncFs, { existsSync } from 'node:fs';
@@ -19,6 +20,7 @@ import { event } from '../platform/audit/sample.ts';
 import { withFaults } from '../support/faults.ts';
 import { failingWith, replaceBuiltin } from '../support/replace-builtin.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 
 /** Recovery point N has the time N and the file `notes/N`. */
 async function withPoints(t: TestContext, count: number) {
@@ -49,6 +51,7 @@ async function withPoints(t: TestContext, count: number) {
       const parts = {
         source: { ...source, rows: await openRows(store, source.authenticator) },
         path: '',
+        key: BACKUP_KEY,
         days: () => 7,
         continues: () => undefined,
         guard: { check: async () => undefined },

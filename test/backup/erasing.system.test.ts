@@ -1,4 +1,5 @@
 /** What a repository must not hold, and what must not be removed before it is copied. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -16,7 +17,8 @@ import { lockholm } from '../support/command-line.ts';
 import { waitFor } from '../support/polling.ts';
 import { processesOf } from '../support/processes.ts';
 import { oaep } from '../support/wrapping.ts';
-import { filesIn, startSite } from './site.ts';
+import { readWithSeal } from './clear-text.ts';
+import { cipherOf, startSite, unsealedFolder } from './site.ts';
 
 const site = await startSite();
 const { path, kms, s3 } = site;
@@ -25,7 +27,7 @@ after(() => site[Symbol.asyncDispose]());
 
 /** Returns the text of the events in a repository's recovery points, where they are compressed. */
 async function eventsIn(name: string): Promise<string> {
-  const repository = folderRepository(path(name));
+  const repository = unsealedFolder(path(name), path('seal'));
   const found: EncodedEvent[] = [];
   for (const point of await listRecoveryPoints(repository, 0)) {
     for await (const [head, body] of readRecords(repository, await openRecoveryPoint(repository, point))) {
@@ -55,7 +57,7 @@ test('content that is deleted right after a read snapshot is still copied', asyn
 
 test('the repository keeps expired material until pruning, as reported, and never gets the seal, import keys or plaintext', async () => {
   await using _ = site.churn();
-  const held = async () => [...(await filesIn(path('repo'))).values()].join();
+  const held = async () => readWithSeal(path('repo'), cipherOf(path('seal')));
   const report = async () => (await site.operator<{ Report: string }>('ReportCustody')).Report;
   succeeded(await s3('PUT', '/files/plain', { body: 'plain secret' }));
   const { KeyId } = (await kms('CreateKey', { Origin: 'EXTERNAL' })).KeyMetadata;

@@ -38,7 +38,8 @@ test('a CA that is added to the file is trusted without a restart', { timeout: 6
   process.env.NODE_EXTRA_CA_CERTS = extra;
   const child = repositoryProcess({
     path: settings.url,
-    bucket: { settings, key: { generation: 1, key: randomBytes(32).toString('base64') } },
+    bucket: settings,
+    key: { generation: 1, key: randomBytes(32).toString('base64') },
   });
   t.after(() => {
     child.kill();

@@ -28,11 +28,15 @@ import { temporaryStore } from '../platform/database/temporary.ts';
 import { silentLog } from '../support/calls.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../support/journal.ts';
 import { openTestStore } from '../support/store-threads.ts';
+import { BACKUP_KEY, cipher } from './in-memory.ts';
 
 const notes = defineTable<Partial<FileRef> & { path: string }>({
   ...untypedTable('note'),
   files: { of: (ref) => [{ range: 'whole', isList: false, ...ref }] },
 });
+
+/** Gives a restore the key of the repositories that `setUp` makes. */
+export const openSeal = async () => BACKUP_KEY;
 
 /** A range that every note has. */
 export const FIRST_BYTES = { range: { at: 0, size: 2 }, gmac: new Gmac().update(Buffer.from('no')).digest() };
@@ -83,7 +87,7 @@ export async function setUp(t: TestContext, { isLazy = false } = {}) {
     compareRows: async () => undefined,
     report: () => undefined,
   } as unknown as BackupSource;
-  const folder = folderRepository(backup);
+  const folder = { ...folderRepository(backup), cipher };
   let version = 0;
   return {
     store,
@@ -95,7 +99,7 @@ export async function setUp(t: TestContext, { isLazy = false } = {}) {
     file: (name: string) => join(backup, name),
     async restore(at?: number) {
       await rm(join(data, 'restored'), { recursive: true, force: true });
-      return restoreBackup({ backup, data: join(data, 'restored'), tables: [notes], at });
+      return restoreBackup({ backup, openSeal, data: join(data, 'restored'), tables: [notes], at });
     },
     async change(ref: Partial<FileRef> = {}) {
       const path = `notes/${++version}`;
@@ -138,7 +142,7 @@ export async function setUp(t: TestContext, { isLazy = false } = {}) {
     async check() {
       const { damage, losses, notices } = await verifyRepository(folder);
       const restored = join(data, 'restored');
-      const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
+      const outcome = await restoreBackup({ backup, openSeal, data: restored, tables: [notes] });
       assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
       assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
       assert.equal((await Array.fromAsync(readRestoredLog(join(restored, 'journal')))).length, version);
@@ -149,6 +153,7 @@ export async function setUp(t: TestContext, { isLazy = false } = {}) {
 
 /** The parts of a continuous backup on a healthy server, except for its source and its repository. */
 export const usualParts: Omit<ContinuousParts, 'source' | 'path'> = {
+  key: BACKUP_KEY,
   log: silentLog,
   days: () => 7,
   guard: { check: async () => undefined },

@@ -1,4 +1,5 @@
 /** A restore checks only hashes, so the first start must check the MACs. */
+
 import assert from 'node:assert/strict';
 import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,6 +13,7 @@ import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { allTables } from '../../src/operator/subsystems.ts';
 import { lockholm } from '../support/command-line.ts';
 import { allowOnDemandBackups, startProcess } from '../support/server.ts';
+import { backupKeyAt } from './site.ts';
 
 allowOnDemandBackups();
 
@@ -32,7 +34,8 @@ test('a server does not start on a restore of a forged recovery point', async ()
   await original.stop();
   assert.equal(created.code, 0, created.stderr);
   await forge(path('snapshot'));
-  await restoreBackup({ backup: path('snapshot'), data: path('forged'), tables: allTables });
+  const openSeal = async () => backupKeyAt(path('seal'));
+  await restoreBackup({ backup: path('snapshot'), openSeal, data: path('forged'), tables: allTables });
   await assert.rejects(
     startProcess({ data: path('forged'), args: ['--seal', path('seal')] }).then((forged) => forged.stop()),
     /was changed after it was made/,

@@ -2,6 +2,7 @@
  * A leader that has confirmed its term freezes, and changes the repository after its successor has written to
  * it.
  */
+
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
@@ -16,6 +17,7 @@ import { openSession } from '../../src/backup/write/session.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { row } from '../platform/database/fixtures.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
 const RETURNING = 'notes/1';
@@ -120,7 +122,14 @@ test('a new leader copies the content of a snapshot that the former leader publi
   await thaw();
   const rows = await openRows(store, source.authenticator);
   const guard = { check: async () => undefined };
-  const parts = { source: { ...source, rows }, path: '', days: () => 7, continues: () => undefined, guard };
+  const parts = {
+    source: { ...source, rows },
+    path: '',
+    key: BACKUP_KEY,
+    days: () => 7,
+    continues: () => undefined,
+    guard,
+  };
   const session = await openSession(parts, (await open()).pruner.repository, assert.ifError);
   await session.maintain(() => assert.fail(), false);
   await check();
@@ -247,6 +256,7 @@ for (const course of ['its first point has changes', 'its first point is a snaps
     const parts = {
       source: { ...source, rows, timeline: () => 'promoted' },
       path: '',
+      key: BACKUP_KEY,
       days: () => 7,
       continues: () => former.writer.head?.hash,
       guard: { check: async () => undefined },

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { singleServerBackup } from '../../src/backup/deployment-kinds.ts';
+import { RepositoryCipher } from '../../src/backup/repository/cipher.ts';
 import { writeCopy } from '../../src/backup/repository/copies.ts';
 import { IDENTITY_FILE, identityText } from '../../src/backup/repository/identity.ts';
 import { guardRemovals, type UnguardedAccess } from '../../src/backup/repository/removals.ts';
@@ -20,6 +21,9 @@ export const failWith = (error: Error) => (): Promise<never> => Promise.reject(e
 export const hang = (): Promise<never> => new Promise(() => undefined);
 export const orWaiting = <T>(work: Promise<T>) => Promise.race([work, setImmediate('waiting')]);
 
+export const BACKUP_KEY = { generation: 1, key: Buffer.alloc(32, 7).toString('base64') };
+export const cipher = new RepositoryCipher(BACKUP_KEY);
+
 export const VALID_MAC = Buffer.alloc(33, 1);
 export const authenticator = {
   authenticate: async () => [VALID_MAC],
@@ -30,6 +34,7 @@ export function memoryRepository() {
   const files = new Map<string, Buffer>([[IDENTITY_FILE, Buffer.from(identityText('repo'))]]);
   const get = (name: string) => files.get(name) ?? assert.fail(`${name} does not exist`);
   const unguarded: UnguardedAccess = {
+    cipher,
     list: async (folder) =>
       [...new Set([...files.keys()].flatMap((name) => name.match(`^${folder}/[^/]+`) ?? []))].sort(),
     size: async (name) => files.get(name)?.length,
@@ -151,6 +156,7 @@ export function memoryServer() {
   const parts: SessionParts = {
     source,
     path: '/backup',
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: ignore },
     continues: () => undefined,

@@ -1,4 +1,5 @@
 /** A recovery point that may be the server's last must not take a silent HSM's image for current. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -7,6 +8,7 @@ import type { BackupSource } from '../../src/backup/write/source.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 
 const ignore = (): undefined => undefined;
 const cluster = { id: 'cluster-a', account: '1', state: 'ACTIVE', hsms: [{ id: 'hsm-a', state: 'ACTIVE' }] };
@@ -43,6 +45,7 @@ async function setUp(t: TestContext) {
     clusters: withSilentHsm(settings.data),
     commits: { createBackup: (parts: { source: BackupSource }) => source.resolve(parts.source) },
     deployment: { stopsClients: true, snapshotOwner: ignore, recoverSnapshots: ignore },
+    seal: async () => ({ BackupKey: BACKUP_KEY }),
     audit: { journal: {} },
     tree: {},
     hsmHost: {},

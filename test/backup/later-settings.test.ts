@@ -1,4 +1,5 @@
 /** The search for the settings that were saved after a restored time. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -8,7 +9,7 @@ import { readPendingRestore } from '../../src/backup/restore/pending-restore.ts'
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { SAVED_SETTINGS_ROW, savedSettingsTable } from '../../src/settings/saved-row.ts';
 import { row } from '../platform/database/fixtures.ts';
-import { setUp } from './fixture.ts';
+import { openSeal, setUp } from './fixture.ts';
 import { folderByHand, type Records } from './made-by-hand.ts';
 
 const saved = (content: string): Records => [
@@ -51,7 +52,14 @@ test('a rollback must authenticate the archive from which it takes the later set
     await save(false);
   }
   const data = join(source.data, 'restored');
-  await restoreBackup({ backup: file(''), data, tables: source.allTables, at, needsLaterSettings: true });
+  await restoreBackup({
+    backup: file(''),
+    openSeal,
+    data,
+    tables: source.allTables,
+    at,
+    needsLaterSettings: true,
+  });
   const { laterSettings, proofs } = (await readPendingRestore(data)) ?? assert.fail();
   assert.equal(laterSettings?.id, SAVED_SETTINGS_ROW);
   assert.ok(proofs.some(({ id }) => id === pointName(2)));

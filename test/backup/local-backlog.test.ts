@@ -16,8 +16,11 @@ backlogSuite('backup of SQLite', temporaryStore, (store, data) => new LocalBackl
 test('after a power cut, a key is withheld only if it was not backed up', async (t) => {
   const { folder, cutPower } = await createVolatileFolder(t);
   const { unguarded, parts } = memoryServer();
-  t.mock.method(CallProcess.prototype, 'call', (name: keyof UnguardedAccess, args: unknown[]) =>
-    Reflect.apply(unguarded[name], undefined, args),
+  t.mock.method(
+    CallProcess.prototype,
+    'call',
+    (name: Exclude<keyof UnguardedAccess, 'cipher'>, args: unknown[]) =>
+      Reflect.apply(unguarded[name], undefined, args),
   );
   const store = { commit: ignore } as unknown as Store;
   const withheldAfterPowerCut = () => [...new LocalBacklog(store, cutPower()).keys.keys()];

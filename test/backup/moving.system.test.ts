@@ -208,7 +208,15 @@ test('a hand-over under load ends with a final recovery point, and the old serve
     assert.equal((await fetch(`${old.endpoint}/healthz`)).status, 503);
     const refused = await lockholm(['account', 'create-access-key', '000000000000', '--data', old.data]);
     assert.match(refused.stderr, /handed over/);
-    const restored = await lockholm(['backup', 'restore', path('repo'), '--data', path('fourth')]);
+    const restored = await lockholm([
+      'backup',
+      'restore',
+      path('repo'),
+      '--seal',
+      path('seal'),
+      '--data',
+      path('fourth'),
+    ]);
     assert.equal(restored.code, 0, restored.stderr);
     assert.match(
       restored.stdout,

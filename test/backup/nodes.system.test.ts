@@ -52,7 +52,7 @@ async function start(name: string, ...args: readonly string[]): Promise<TestServ
   return server;
 }
 const restore = (name: string, ...args: readonly string[]) =>
-  lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
+  lockholm(['backup', 'restore', path('repo'), '--seal', path('seal'), '--data', path(name), ...args]);
 const statusOf = async ({ data }: TestServer) => (await callOperator(data, 'GetStatus', {})).Backup;
 const logOf = ({ data }: TestServer) =>
   Array.fromAsync(readJournal(data), ({ envelope, body }) =>

@@ -17,7 +17,8 @@ import { authenticator, emptyDatabase } from '../platform/audit/postgres.ts';
 import { collect, event, facts } from '../platform/audit/sample.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { setUp } from './fixture.ts';
+import { openSeal, setUp } from './fixture.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 
 await requirePrograms('postgres');
 const postgres = await startPostgres();
@@ -103,7 +104,7 @@ test('nodes continue the journal of a server on SQLite, in its repository', asyn
     for (const count of [1, 12, 12]) await append(site.source.journal, count);
     await save(withSnapshot);
   }
-  await restoreBackup({ backup: site.file(''), data, tables: [] });
+  await restoreBackup({ backup: site.file(''), openSeal, data, tables: [] });
   await importJournal({
     folder: join(data, 'journal'),
     store: journalStore(),
@@ -130,12 +131,15 @@ test('a backup with local HSMs is not restored into a database', async (t) => {
   });
   await site.change();
   await (await site.open()).save(true);
-  await assert.rejects(restoreBackup({ backup: site.file(''), data, tables: [], database }), /cluster-local/);
+  await assert.rejects(
+    restoreBackup({ backup: site.file(''), openSeal, data, tables: [], database }),
+    /cluster-local/,
+  );
 });
 
 test('a former leader neither publishes nor removes a file', async (t) => {
   const { file, folder } = await setUp(t);
-  const child = repositoryProcess({ path: file('') });
+  const child = repositoryProcess({ path: file(''), key: BACKUP_KEY });
   t.after(() => child.kill());
   let isLeader = true;
   const access = accessThrough(child, t.signal, async () => assert.ok(isLeader, 'another node leads'));

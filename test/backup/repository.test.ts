@@ -5,7 +5,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { accessThrough } from '../../src/backup/repository/access.ts';
+import { accessThrough, type RepositoryProcess } from '../../src/backup/repository/access.ts';
 import { ArchiveWriter, openArchive, openOutline, readRecords } from '../../src/backup/repository/archive.ts';
 import { COPY_CHUNK, checked, readCopy } from '../../src/backup/repository/copies.ts';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
@@ -14,7 +14,6 @@ import { IDENTITY_FILE, readIdentity } from '../../src/backup/repository/identit
 import { guardRemovals } from '../../src/backup/repository/removals.ts';
 import { aliasName, copyName, newUpload, putFile } from '../../src/backup/repository/repository.ts';
 import { syncFolder } from '../../src/base/files/durable-file.ts';
-import type { CallProcess } from '../../src/base/processes/call-process.ts';
 import { createVolatileFolder } from '../support/power-cut.ts';
 import { authenticator, failWith, ignore, memoryRepository, VALID_MAC } from './in-memory.ts';
 
@@ -98,7 +97,7 @@ test('a missing, a damaged and an unknown repository are told apart', async () =
   const { files, repository } = memoryRepository();
   for (const [code, text] of Object.entries({
     damaged: '{}',
-    'unknown-version': '{"format":5,"id":"a"}',
+    'unknown-version': '{"format":6,"id":"a"}',
   })) {
     files.set(IDENTITY_FILE, Buffer.from(text));
     await assert.rejects(readIdentity(repository), { code });
@@ -119,7 +118,7 @@ test('an existing copy does not need its source, and a temporary failure of the 
 
 test('damage that the process of the repository reports does not count as an outage', async (t) => {
   const sizeAfter = (error: Error) =>
-    accessThrough({ call: failWith(error) } as unknown as CallProcess, t.signal).size(NAME);
+    accessThrough({ call: failWith(error) } as unknown as RepositoryProcess, t.signal).size(NAME);
   await assert.rejects(sizeAfter(Object.assign(new Error(), damaged)), { name: 'BackupError', ...damaged });
   await assert.rejects(sizeAfter(outage), outage);
 });

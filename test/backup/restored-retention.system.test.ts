@@ -102,7 +102,7 @@ test('in a cluster, the steps that the refusal names change the shared periods',
   const shared = ['--store', await postgres.createDatabase(), '--objects', bucket.url];
   shared.push(...bucketFlags('objects', bucket));
   const data = ['--data', path('new')];
-  await run(['backup', 'restore', path('backup'), ...data, ...shared]);
+  await run(['backup', 'restore', path('backup'), '--seal', path('seal'), ...data, ...shared]);
   const start = (days: string) =>
     startProcess({ data: path('new'), args: [...places, ...shared, '--audit-retention-days', days] });
   const promote = ['backup', 'promote', '--up-to-date', ...data];

@@ -19,8 +19,9 @@ import { processesOf } from '../support/processes.ts';
 import { allowOnDemandBackups } from '../support/server.ts';
 import { shiftedClock } from '../support/shifted-clock.ts';
 import { readCredentials } from '../system/clients/environment.ts';
+import { readWithSeal } from './clear-text.ts';
 import { setUp, usualParts } from './fixture.ts';
-import { filesIn, startSite } from './site.ts';
+import { cipherOf, startSite } from './site.ts';
 
 allowOnDemandBackups();
 
@@ -218,7 +219,7 @@ test('a restore nine days later keeps the TLS authority and the journal, and sti
   await site.operator('RevokeSessions');
   const key = await readFile(path('data/tls/ca.key'), 'utf8');
   const certificate = await readFile(path('data/tls/ca.pem'), 'utf8');
-  assert.ok(![...(await filesIn(path('repo'))).values()].join().includes(key.split('\n')[1] ?? ''));
+  assert.ok(!readWithSeal(path('repo'), cipherOf(path('seal'))).includes(key.split('\n')[1] ?? ''));
   const later = {
     args: ['--tls', 'auto', '--audit-retention-days', '1'],
     env: shiftedClock(path('clock.cjs'), 9 * DAY_MS),

@@ -110,7 +110,7 @@ test('a restore that fails after it has filled the database says so, and can be 
 
 test('a backup for another seal, or of an unknown schema, is refused', async (t) => {
   const { refuses, point } = await backupOf(t);
-  await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
+  await refuses({ openSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   for (const schema of [OLDEST_SCHEMA - 1, newestSchema() + 1]) {
     await point(1, { schema, lockholm: '1.2.3' });
     const message = new RegExp(`Lockholm 1.2.3 has format version ${schema},`);
@@ -118,19 +118,22 @@ test('a backup for another seal, or of an unknown schema, is refused', async (t)
   }
 });
 
-test('no flipped bit in the identity file looks like another format', async (t) => {
+test('no flipped bit in the identity file looks like an unknown format', async (t) => {
   const { repository, backup } = await backupOf(t);
   const identity = Buffer.from(identityText('repo'));
   for (const [at, byte] of identity.entries())
     for (let bit = 0; bit < 8; bit++) {
-      await writeFile(join(backup, IDENTITY_FILE), identity.with(at, byte ^ (1 << bit)));
-      assert.equal(await findIdentityDamage(repository, 'repo'), `${IDENTITY_FILE} is damaged`);
+      const flipped = identity.with(at, byte ^ (1 << bit));
+      await writeFile(join(backup, IDENTITY_FILE), flipped);
+      const isEarlierFormat = Buffer.from(identityText('repo', 4)).equals(flipped);
+      const expected = isEarlierFormat ? undefined : `${IDENTITY_FILE} is damaged`;
+      assert.equal(await findIdentityDamage(repository, 'repo'), expected);
     }
 });
 
 test('another format in the identity file is damage only if the newest point is intact', async (t) => {
   const { restore, refuses, repository, backup, point } = await backupOf(t);
-  await writeFile(join(backup, IDENTITY_FILE), '{"format":5,"id":"repo"}\n');
+  await writeFile(join(backup, IDENTITY_FILE), '{"format":6,"id":"repo"}\n');
   await writeFile(join(backup, pointName(2)), 'an archive with a later layout');
   await refuses({}, { code: 'unknown-version' });
   await assert.rejects(findIdentityDamage(repository, 'repo'), { code: 'unknown-version' });

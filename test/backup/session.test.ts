@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { BackupError, OutdatedError, ReplacedError, RolledBackError } from '../../src/backup/errors.ts';
 import { backupTable, leaveOtherRepositories } from '../../src/backup/record.ts';
 import { ArchiveWriter, openRecoveryPoint, readRecords } from '../../src/backup/repository/archive.ts';
+import { IDENTITY_FILE, identityText } from '../../src/backup/repository/identity.ts';
 import type { RecordHeader, RecoveryPoint } from '../../src/backup/repository/recovery-point.ts';
 import {
   copyName,
@@ -54,6 +55,16 @@ async function setUp() {
     },
   };
 }
+
+test('a repository of format 4 is continued in format 5, which is not reported as a repair', async (t) => {
+  const { files, source, maintain, repository } = await setUp();
+  const report = t.mock.method(source, 'report');
+  files.set(IDENTITY_FILE, Buffer.from(identityText('repo', 4)));
+  await maintain(false);
+  assert.equal(String(files.get(IDENTITY_FILE)), '{"format":5,"id":"repo"}\n');
+  assert.equal(report.mock.callCount(), 0);
+  assert.partialDeepStrictEqual((await openRecoveryPoint(repository, pointName(1))).summary, { format: 5 });
+});
 
 interface Refusal {
   readonly point: Partial<RecoveryPoint>;

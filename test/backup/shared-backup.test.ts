@@ -1,4 +1,5 @@
 /** How a node starts its backup and waits for the leader's. Two caches of one store stand for the two. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -21,6 +22,7 @@ import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
 import { withFaults } from '../support/faults.ts';
 import { overwriteRow } from '../support/rows.ts';
+import { BACKUP_KEY } from './in-memory.ts';
 import { folderByHand } from './made-by-hand.ts';
 
 const { store, destroy } = await temporaryStore();
@@ -69,6 +71,7 @@ async function setUpNode(t: TestContext, faults: Partial<typeof store> = {}) {
   };
   const parts = {
     path: '/repo',
+    key: BACKUP_KEY,
     rows,
     source,
     behind,
@@ -222,6 +225,7 @@ function bind(t: TestContext, data: string, backup: string | null, apiProcess: o
     log: { warn: ignore },
     closing,
     tables,
+    seal: async () => ({ BackupKey: BACKUP_KEY }),
     audit: { journal: {} },
     tree: {},
     hsmHost: {},

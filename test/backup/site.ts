@@ -16,6 +16,7 @@ import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { backupKeyOf } from '../../src/keys/seal/file/backup-key.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
+import type { BackupKey } from '../../src/keys/seal/state.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
@@ -45,11 +46,19 @@ export async function filesIn(folder: string): Promise<Map<string, string>> {
   return files;
 }
 
-/** Returns the cipher of a repository in a bucket, from a seal with a file slot. */
-export function cipherOf(path: string): RepositoryCipher {
+/** Returns the backup key of a seal with a file slot. */
+export function backupKeyAt(path: string): BackupKey {
   const { seal } = loadSeal(path);
-  return new RepositoryCipher({ generation: seal.generation, key: backupKeyOf(openByFile(seal)) });
+  return { generation: seal.generation, key: backupKeyOf(openByFile(seal)) };
 }
+
+export const cipherOf = (seal: string): RepositoryCipher => new RepositoryCipher(backupKeyAt(seal));
+
+/** Opens a repository in a folder, so that its rows and its audit log can be read. */
+export const unsealedFolder = (folder: string, seal: string) => ({
+  ...folderRepository(folder),
+  cipher: cipherOf(seal),
+});
 
 /** With `bucket`, the repository `repo` is there. With `elsewhere`, it is that existing folder. */
 export async function startSite(
@@ -95,6 +104,7 @@ export async function startSite(
       restoreBackup({
         backup: place(backup)[0] ?? '',
         repository: client && bucketRepository(client, cipherOf(path('seal'))),
+        openSeal: async () => backupKeyAt(path('seal')),
         data: path(name),
         tables: allTables,
         at,

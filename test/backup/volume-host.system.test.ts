@@ -56,7 +56,7 @@ const newVolume = async () =>
     'volumeId',
   );
 const restore = (name: string, ...args: readonly string[]) =>
-  lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
+  lockholm(['backup', 'restore', path('repo'), '--seal', path('seal'), '--data', path(name), ...args]);
 
 async function startHost(name: string, listen = '127.0.0.1:0') {
   const host = closing.adopt(
@@ -316,7 +316,15 @@ test('after a restore in place, volumes have their present content, and a new re
   assert.match(drill.stdout, /volumes: 1\n +content: 5\d\.\d MiB.*passed/s, drill.stdout + drill.stderr);
   await server.stop();
 
-  const last = await lockholm(['backup', 'restore', path('second-repo'), '--data', path('last')]);
+  const last = await lockholm([
+    'backup',
+    'restore',
+    path('second-repo'),
+    '--seal',
+    path('seal'),
+    '--data',
+    path('last'),
+  ]);
   assert.equal(last.code, 0, last.stderr);
   server = await start('last', '--backup', path('second-repo'));
   await runApproved(server.data, 'PromoteServer', { UpToDate: true });

@@ -35,7 +35,7 @@ test('a key that is created after the newest recovery point was damaged survives
   const { CiphertextBlob } = await site.kms('Encrypt', { KeyId, Plaintext: 'a2VwdA==' });
   await site.lose();
 
-  await flip(IDENTITY_FILE, 10);
+  await flip(IDENTITY_FILE, 9);
   await flip(logFile, 30);
   const { losses } = await site.restore('data');
   assert.match(

@@ -157,7 +157,7 @@ test('a rehearsal is not promoted, and changes neither the running server nor it
   await start();
   await run('lockholm backup promote --up-to-date');
   const rehearsal = 'lockholm recover --yes --data rehearsal';
-  await run('lockholm backup restore backup --data rehearsal');
+  await run('lockholm backup restore backup --seal safe/seal --data rehearsal');
   const flags = [
     '--data',
     at('rehearsal'),

@@ -186,7 +186,7 @@ const object = { Bucket: 'moved', Key: 'a' };
 /** The operator's attack. */
 async function readFromBackup(backup: string): Promise<string | undefined> {
   const data = at(`from-${backup}`);
-  await run(`lockholm backup restore ${backup} --data ${data}`);
+  await run(`lockholm backup restore ${backup} --seal ${at('kept-seal')} --data ${data}`);
   const restored = await startServer({ data, args: ['--seal', at('kept-seal')] });
   try {
     await run(`lockholm backup promote --data ${data}`);

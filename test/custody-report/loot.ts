@@ -1,4 +1,5 @@
 /** Tries to decrypt a ciphertext with nothing but the files, the socket and the bucket that a party has. */
+
 import { cp, mkdtemp, readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bucketRepository } from '../../src/backup/repository/bucket.ts';
@@ -9,7 +10,7 @@ import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
 import { copyFolder } from '../../tools/tour/order/copy-folder.ts';
-import { cipherOf } from '../backup/site.ts';
+import { backupKeyAt, cipherOf } from '../backup/site.ts';
 import { anyCaller } from '../support/any-service.ts';
 import { waitFor } from '../support/polling.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
@@ -59,8 +60,13 @@ export class Attacker {
     if (seal === undefined) return ways;
     for (const from of dataFolders)
       if (await this.#serves(from, seal, (data) => copyFolder(from, data))) ways.push('the data folder');
+    const openSeal = async () => backupKeyAt(seal);
     for (const backup of repositories)
-      if (await this.#serves(backup, seal, (data) => restoreBackup({ backup, data, tables: allTables })))
+      if (
+        await this.#serves(backup, seal, (data) =>
+          restoreBackup({ backup, openSeal, data, tables: allTables }),
+        )
+      )
         ways.push('a backup');
     if (bucket === undefined) return ways;
     if (hasBucket && (await this.#servesBucket(bucket, seal))) ways.push('the content of the bucket');

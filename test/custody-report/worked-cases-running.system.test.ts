@@ -192,6 +192,8 @@ test('real attempts by each actor obtain no more than the report states', async 
     'backup',
     'restore',
     join(server.folder, `backup-${backups}`),
+    '--seal',
+    join(server.data, 'seal'),
     '--data',
     restored,
   ]);

@@ -136,7 +136,8 @@ export const fileFormats: Readonly<Record<string, FileFormat>> = {
     readers: [openUseRecord],
   },
   'a repository': {
-    version: 4,
+    version: 5,
+    unknown: [3, 6],
     write: (folder, version) => put(join(folder, IDENTITY_FILE), `{"format":${version},"id":"a"}\n`),
     readers: [
       (folder) => readIdentity(folderRepository(folder)),
@@ -145,7 +146,8 @@ export const fileFormats: Readonly<Record<string, FileFormat>> = {
     ],
   },
   'a recovery point': {
-    version: 4,
+    version: 5,
+    unknown: [3, 6],
     write(folder, format) {
       // An archive without records has a summary, a MAC, a checksum and the summary's length.
       const summary = JSON.stringify({ format, records: { size: 0 } });

@@ -54,6 +54,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
   ],
   'It splits a text for display, and accepts every text.': ['base/text/next-step.ts'],
   'The input is what the server itself has stored. The tests of each format damage it.': [
+    'backup/repository/log-files.ts#decodeLogChunk',
     'keys/engine/algorithms/key-pair.ts#parseTokenKeyPair',
     'keys/hsm/files/',
     'platform/audit/',

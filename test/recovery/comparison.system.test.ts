@@ -1,4 +1,5 @@
 /** What a server does before and after it has compared itself with its repository. No server runs. */
+
 import assert from 'node:assert/strict';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -19,6 +20,7 @@ import { knownBackups } from '../../src/custody-report/sources/machines/machine.
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../src/platform/jobs/job-runner.ts';
 import { setUp, usualParts } from '../backup/fixture.ts';
+import { BACKUP_KEY } from '../backup/in-memory.ts';
 import { waitFor } from '../support/polling.ts';
 
 const ignore = () => undefined;
@@ -101,6 +103,7 @@ test('a copy elsewhere that runs for a week leaves the last recovery point of th
   });
   const parts = {
     path: file('.'),
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: async () => undefined },
     continues: ignore,
@@ -127,6 +130,7 @@ test('a server that is behind a repository treats it as its own only if it has w
   const parts = {
     source: { ...source, rows },
     path: file('.'),
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: async () => undefined },
     continues: ignore,
@@ -151,6 +155,7 @@ test('a restored server counts as replaced by a recovery point of its successor,
   const parts = {
     source: { ...source, rows, timeline: () => 'restored' },
     path: file('.'),
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: async () => undefined },
     continues: ignore,
@@ -192,6 +197,7 @@ test('a drill that was promoted on a former repository does not cause recovery m
   const parts = {
     source: { ...source, rows },
     path: file('.'),
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: async () => undefined },
     continues: ignore,
@@ -227,6 +233,7 @@ test('if a recovery point cannot be authenticated during a rotation of the seal,
   const parts = {
     source: { ...source, rows },
     path: file('.'),
+    key: BACKUP_KEY,
     days: () => 7,
     guard: { check: async () => undefined },
     continues: ignore,

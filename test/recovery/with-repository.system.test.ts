@@ -149,7 +149,15 @@ test('a kill at each stage of rolling forward is survived', async () => {
     /gaps +calls from .* may be missing/,
   );
   // The repository continues, so it still restores.
-  await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored'));
+  await succeeds(
+    'backup',
+    'restore',
+    site.repository,
+    '--seal',
+    site.seal,
+    '--data',
+    join(site.folder, 'restored'),
+  );
 });
 
 test('a failover that loses only events needs no operator, even if the repository is unavailable', async () => {
@@ -176,7 +184,15 @@ test('a failover that loses only events needs no operator, even if the repositor
     ),
   );
   await ledger.assertKept(kms);
-  await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored-again'));
+  await succeeds(
+    'backup',
+    'restore',
+    site.repository,
+    '--seal',
+    site.seal,
+    '--data',
+    join(site.folder, 'restored-again'),
+  );
 });
 
 test('a copy that is started by mistake enters recovery mode, and the original continues its repository', async () => {
@@ -214,7 +230,7 @@ test('with custodians, a node that is given the repository of a drill does not h
   const data = join(site.folder, 'drill');
   const repository = join(site.folder, 'drill-repository');
   await succeeds('backup', 'init', repository);
-  await succeeds('backup', 'restore', site.repository, '--data', data);
+  await succeeds('backup', 'restore', site.repository, '--seal', site.seal, '--data', data);
   const drill = await startProcess({ data, args: ['--seal', site.seal, '--backup', repository] });
   await runApproved(data, 'PromoteServer', { UpToDate: false }).finally(drill.stop);
   const args = site.argsFor(site.url).map((arg) => (arg === site.repository ? repository : arg));
@@ -229,7 +245,7 @@ test('with custodians, nodes that were replaced stay in recovery mode when --bac
   for (const node of [second, first]) await node.stop();
   const data = join(site.folder, 'successor');
   const backup = ['--backup', site.repository];
-  await succeeds('backup', 'restore', site.repository, '--data', data);
+  await succeeds('backup', 'restore', site.repository, '--seal', site.seal, '--data', data);
   const successor = await startProcess({ data, args: ['--seal', site.seal, ...backup] });
   await runApproved(data, 'PromoteServer', { UpToDate: true }).finally(successor.stop);
   const late = join(site.folder, 'late');

@@ -5,7 +5,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findFrames } from '../../src/platform/audit/journal/local/frames.ts';
 import { decodeRow } from '../../src/platform/database/row-content.ts';
-import type { Site } from '../backup/site.ts';
+import { findBatches } from '../backup/clear-text.ts';
+import { cipherOf, type Site } from '../backup/site.ts';
 import { succeeded } from '../support/any-service.ts';
 import type { Random } from '../support/random.ts';
 import { flipped, followRecover, rowsIn, writeRow } from './estate.ts';
@@ -98,7 +99,9 @@ const ofRow: DoubleHit = {
       await site.saved();
     } else await putVictim(site, 100);
     const row = victimRow(site, table);
-    const files = flipCopies(site.path('repo'), row.content, random);
+    const batches = findBatches(site.path('repo'), cipherOf(site.path('seal')), row.content);
+    assert.notEqual(batches.length, 0, 'the repository has no copy');
+    const files = batches.flatMap((batch) => flipCopies(site.path('repo'), batch, random));
     writeRow(site.path('data'), { ...row, mac: flipped(row.mac, random.below(8 * row.mac.length)) });
     return {
       description: `flipped the row ${table} ${row.id} and ${files}`,

@@ -153,13 +153,21 @@ export class PageRounds implements AsyncDisposable {
 
   async #restore(printed?: string): Promise<void> {
     const { site } = this;
-    const args = ['backup', 'restore', site.path('repo'), '--data', site.path(RESTORED)];
+    const args = [
+      'backup',
+      'restore',
+      site.path('repo'),
+      '--data',
+      site.path(RESTORED),
+      '--seal',
+      site.path('seal'),
+    ];
     if (printed !== undefined) assert.equal(printed, args.map(quoteForShell).join(' '));
     if (this.#restores++ % RESTORES_PER_START !== 0) {
       assert.deepEqual((await site.restore(RESTORED)).losses, []);
       return this.#requireRows(RESTORED);
     }
-    const { code, stderr } = await lockholm(args, { env: { LOCKHOLM_SEAL: site.path('seal') } });
+    const { code, stderr } = await lockholm(args);
     assert.equal(code, 0, stderr);
     this.#requireRows(RESTORED);
     await site.use(RESTORED);

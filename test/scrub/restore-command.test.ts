@@ -17,3 +17,15 @@ test('the restore command names the settings file, if the server has one', async
   await writeFile(file, '');
   assert.equal(restoreCommand(settings), `${command} --config ${quoteForShell(file)}`);
 });
+
+test('the restore command names the seal, unless a configuration file or a key host supplies it', () => {
+  const settings = { data: '/srv/data', backup: '/mnt/backup', seal: '/mnt/seal', keyHost: null };
+  const config = '/etc/lockholm.yaml';
+  assert.match(restoreCommand(settings), / --seal \/mnt\/seal$/);
+  assert.match(
+    restoreCommand({ ...settings, seal: '/srv/data/seal' }, { config }),
+    /--seal \/srv\/data\/seal$/,
+  );
+  assert.doesNotMatch(restoreCommand(settings, { config }), /--seal/);
+  assert.doesNotMatch(restoreCommand({ ...settings, keyHost: { host: 'keys', port: 1 } }), /--seal/);
+});

@@ -22,7 +22,7 @@ import { type FindShares, requireOpenSeal } from '../../src/keys/seal/offline-un
 import { recordSealUser, requireUnusedSeal, usersNotePath } from '../../src/keys/seal/owner.ts';
 import { writePermit } from '../../src/keys/seal/permit.ts';
 import type { SealFileSettings } from '../../src/keys/seal/program.ts';
-import { requireSealOpens } from '../../src/keys/seal/restore-check.ts';
+import { backupKeyIn, requireSealOpens } from '../../src/keys/seal/restore-check.ts';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
 import {
   MAX_FAMILIES,
@@ -226,18 +226,25 @@ test('the key of a backup needs an open seal, and the refusal says whose shares 
 });
 
 /** Takes a backup, and returns the check of a seal file against it. */
-function backUp() {
+function backUp(isEncrypted = false) {
   const domainState = sealDomainState(seal.keys().root, newDomainState(0, false), Buffer.alloc(12));
   return (file: string) =>
-    requireSealOpens(settings(file), { generation: 1, time: 0, domainState }, noShares);
+    requireSealOpens(settings(file), { generation: 1, time: 0, domainState, isEncrypted }, noShares);
 }
 
 test('a restore accepts its own seal or none, but not that of another server', async () => {
   const check = backUp();
   const other = join(data, 'other');
-  assert.deepEqual([await check(path), await check(other)], ['opens', 'absent']);
+  assert.deepEqual([await check(path), await check(other)], [await backupKeyIn(seal), 'absent']);
   createSealFile(other);
   await assert.rejects(check(other), /cannot decrypt the recovery point.*Name generation 1 of the seal/);
+});
+
+test('a restore of encrypted rows refuses a seal that is absent or stays sealed', async () => {
+  const check = backUp(true);
+  await assert.rejects(check(join(data, 'other')), /is encrypted, and there is no seal at .* with --seal/);
+  await keepOnlyQuorum();
+  await assert.rejects(check(path), /is encrypted, and no slot opened .*name the file of each with --share/s);
 });
 
 test('a restore from before a rotation names the earlier seal', async () => {

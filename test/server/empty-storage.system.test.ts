@@ -98,8 +98,9 @@ test('after the loss of the database, a start is refused, and the printed comman
 
   // A seal that the refused start has created must not take the place of the old server's.
   const withoutSeal = await refusalOf(path('unsealed'), '--seal', path('lost-seal'), ...backup);
-  assert.ok(existsSync(await runPrinted(withoutSeal)));
   assert.ok(!existsSync(path('lost-seal')));
+  copyFileSync(cluster.seal, path('lost-seal'));
+  assert.ok(existsSync(await runPrinted(withoutSeal)));
   assert.ok(existsSync(path('seal')));
 });
 

@@ -52,7 +52,17 @@ const admin = await postgres.createDatabase();
 await sql(admin, "CREATE ROLE plain LOGIN PASSWORD 'plain-password'");
 await sql(admin, 'CREATE DATABASE plain OWNER plain');
 const url = Object.assign(new URL('/plain', admin), { username: 'plain', password: 'plain-password' }).href;
-await succeed('backup', 'restore', path('snapshot'), '--data', path('a'), '--store', url);
+await succeed(
+  'backup',
+  'restore',
+  path('snapshot'),
+  '--seal',
+  path('seal'),
+  '--data',
+  path('a'),
+  '--store',
+  url,
+);
 await initRepository(path('repository'), 'repo');
 const common = ['--store', url, '--backup', path('repository')];
 const SEAL_COMMAND = `seal-command: echo ${'k'.repeat(40)}\n`;

@@ -91,7 +91,16 @@ test('each run is a whole repository, and shares unchanged files with the one be
 });
 
 test('a restore from a run goes back in time, so the server never continues in the run', async () => {
-  const { stdout } = await lockholm(['backup', 'restore', puller.run(2), '--data', path('back'), '--json']);
+  const { stdout } = await lockholm([
+    'backup',
+    'restore',
+    puller.run(2),
+    '--seal',
+    path('seal'),
+    '--data',
+    path('back'),
+    '--json',
+  ]);
   const { Rollback, Losses } = JSON.parse(stdout);
   assert.deepEqual([Rollback, Losses], [true, []]);
 });
@@ -159,6 +168,17 @@ test('another repository that verifies cleanly is reported, and expires nothing'
   await forged.point(1, { repository: 'forged' });
   assert.match(await puller.pull(22, forged.backup, 1), /another repository/);
   assert.equal(puller.days(), '20 21 22');
+});
+
+test('a repository whose format an upgrade has raised is still the same repository', async (t) => {
+  const upgraded = newPuller('upgraded');
+  const { backup, point } = await folderByHand(t);
+  for (const [day, format] of [4, 5].entries()) {
+    fs.writeFileSync(join(backup, 'repository.json'), `{"format":${format},"id":"repo"}\n`);
+    fs.utimesSync(join(backup, 'repository.json'), day, day);
+    await point(day + 1);
+    await upgraded.pull(day + 1, backup);
+  }
 });
 
 test('a bucket is pulled with rclone, and its encrypted files are verified and restored from the run', async () => {

@@ -118,7 +118,10 @@ test('after a restore the proxy is suspended with its account, and then decrypts
   const { host } = new URL(proxy.UriEndpoint);
   await command('backup', 'create', backup);
   await server.stop();
-  assert.equal((await lockholm(['backup', 'restore', backup, '--data', restored])).code, 0);
+  assert.equal(
+    (await lockholm(['backup', 'restore', backup, '--seal', join(data, 'seal'), '--data', restored])).code,
+    0,
+  );
   const args = [`--seal=${join(data, 'seal')}`, `--xks-listen=${host}`, `--devices=${devices}`];
   server = await startServer({ data: restored, args });
   const decrypt = () => call('/keys/aws/decrypt', sealed);

@@ -12,7 +12,7 @@ export const sensitiveCode = {
   'PKCS#11 modules': 'keys/pkcs11/module.ts',
   'S3 objects': 's3/envelope/object-key.ts',
   volumes: 'keys/volume-host/store/cipher.ts',
-  'backups in a bucket': 'backup/repository/cipher.ts',
+  backups: 'backup/repository/cipher.ts',
 } as const;
 
 export interface Process {
@@ -98,7 +98,7 @@ export const processes: readonly Process[] = [
       'volumes in use, the signing keys of the day, and the keys of writers of the audit log. ' +
       'The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +
       'pre-shared keys of hosts and attachments. It has no stored key material, but can have an engine use any of it.',
-    opens: ['S3 objects', 'volumes'],
+    opens: ['S3 objects', 'volumes', 'backups'],
   },
   {
     name: 'two engines, sandboxed',
@@ -148,8 +148,8 @@ export const processes: readonly Process[] = [
     name: 'process of a backup repository, confined',
     entries: ['backup/repository/main.ts'],
     secrets:
-      "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the audit log; tokens, objects and the blocks of encrypted volumes stay encrypted.",
-    opens: ['backups in a bucket'],
+      "For a bucket, the backup key and the bucket's credentials. Rows, the audit log, objects and the blocks of encrypted volumes pass through it encrypted.",
+    opens: ['backups'],
   },
   {
     name: '`lockholm serve --as hsm-host`, or `tenant-hsm-host`',
@@ -170,7 +170,7 @@ export const processes: readonly Process[] = [
     entries: ['main.ts', 'cli/commands/backup/index.ts', 'server/drill/run.ts', 'server/drill/retrieval.ts'],
     secrets:
       "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](design.md#restore-drills), whose API process sends a drill only counts. [A retrieval](design.md#retrieving-objects) also has the selected objects in plaintext, and a tenant's credentials.",
-    opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
+    opens: ['the seal', 'S3 objects', 'volumes', 'backups'],
   },
   {
     name: 'bridge (`lockholm hsm pkcs11`)',
@@ -187,7 +187,7 @@ export const processes: readonly Process[] = [
     ],
     secrets:
       'What their user gives or receives: access keys, HSM passwords, unlock codes, shares, key material to import, files to encrypt and their data keys, and the blocks of a connected ' +
-      'volume. `init`, `doctor`, `seal create`, `backup restore` with a seal, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
-    opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
+      'volume. `init`, `doctor`, `seal create`, `backup restore`, `recover`, and other `backup` commands that are given a seal, have the root key. `backup restore` and `upgrade` open the database.',
+    opens: ['the seal', 'S3 objects', 'volumes', 'backups'],
   },
 ];

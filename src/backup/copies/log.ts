@@ -15,6 +15,8 @@ import {
 import { damagedFile, ignoreDamage } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { COPY_CHUNK, findCopy, readCopy } from '../repository/copies.ts';
+import { canDecrypt } from '../repository/encrypted-records.ts';
+import { decodeLogChunk } from '../repository/log-files.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { copyName, listNumbered, type Repository } from '../repository/repository.ts';
 
@@ -78,7 +80,7 @@ function withStableReads(repository: Repository): Repository {
   };
 }
 
-/** Yields the frames of a log file, or nothing if it differs from the hash in its name. */
+/** Yields the frames of a log file, or nothing if it cannot be decrypted, or differs from its name's hash. */
 export async function* framesOfFile(from: Repository, file: LogFile): AsyncGenerator<LogFrame> {
   const copy = copyName(logFilePath(file));
   const stored = await findCopy(from, copy).catch(ignoreDamage);
@@ -87,13 +89,14 @@ export async function* framesOfFile(from: Repository, file: LogFile): AsyncGener
   const digest = createHash('sha256');
   const sizes: number[] = [];
   await readCopy(repository, stored.name, (chunk) => {
-    digest.update(chunk);
+    digest.update(decodeLogChunk(repository, file, chunk));
     sizes.push(chunk.length);
   }).catch(ignoreDamage);
   if (digest.digest('hex') !== file.sha256) return;
   const { name } = stored;
   async function* chunks(): AsyncGenerator<Buffer> {
-    for (const [i, size] of sizes.entries()) yield repository.read(name, i * COPY_CHUNK, size);
+    for (const [i, size] of sizes.entries())
+      yield decodeLogChunk(repository, file, await repository.read(name, i * COPY_CHUNK, size));
   }
   yield* readLogFrames(chunks());
 }
@@ -111,7 +114,8 @@ export async function* framesOfPoints(
   for (const name of names.slice(await countPointsBefore(from, names, index))) {
     const repository = withStableReads(from);
     const point = await checkArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
-    if (point === undefined || !(await isAuthentic(point))) continue;
+    if (point === undefined || !canDecrypt(from, point.summary.records.keyId)) continue;
+    if (!(await isAuthentic(point))) continue;
     for await (const [head, body] of readRecords(repository, point))
       if (head[0] === 'block') yield* readLogFrames([body]);
   }

@@ -8,19 +8,36 @@ import { programFile } from '@lockholm/base/program-file';
 import type { BackupKey } from '@lockholm/keys/seal/state';
 import type { BucketSettings } from '@lockholm/platform/bucket/settings';
 import { BackupError } from '../errors.ts';
+import { RepositoryCipher } from './cipher.ts';
 import { guardRemovals, type RepositoryAccess, type UnguardedAccess } from './removals.ts';
 
 export interface RepositoryPlace {
   /** An absolute path, or the bucket's URL. */
   readonly path: string;
-  /** The bucket's settings, and the key that encrypts the repository. Absent for a folder. */
+  /** The key that encrypts the repository. */
+  readonly key: BackupKey;
+  /** The bucket's settings. Absent for a folder. */
+  readonly bucket?: BucketSettings | undefined;
+}
+
+/** What the child process gets. For a folder it needs no key, because it gets the records encrypted. */
+export interface ProcessPlace {
+  readonly path: string;
   readonly bucket?: { readonly settings: BucketSettings; readonly key: BackupKey } | undefined;
 }
 
-export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
-  new CallProcess(programFile('backup/repository/main'), { path, bucket });
+const startProcess = (place: ProcessPlace): CallProcess =>
+  new CallProcess(programFile('backup/repository/main'), place);
 
-export interface RepositoryCalls extends UnguardedAccess {
+/** The process that reads and writes a repository, with the cipher of the repository's records. */
+export type RepositoryProcess = CallProcess & { readonly cipher: RepositoryCipher };
+
+export const repositoryProcess = ({ path, key, bucket }: RepositoryPlace): RepositoryProcess =>
+  Object.assign(startProcess({ path, bucket: bucket && { settings: bucket, key } }), {
+    cipher: new RepositoryCipher(key),
+  });
+
+export interface RepositoryCalls extends Omit<UnguardedAccess, 'cipher'> {
   /** Removes the whole repository, which MUST be a folder. */
   removeFolder(): Promise<void>;
 }
@@ -31,7 +48,7 @@ export interface RepositoryCalls extends UnguardedAccess {
  * behind them.
  */
 export async function removeRepository(path: string): Promise<void> {
-  const child = repositoryProcess({ path });
+  const child = startProcess({ path });
   await child.call('removeFolder' satisfies keyof RepositoryCalls, []).finally(() => child.kill());
 }
 
@@ -51,7 +68,7 @@ const CALLS_NEEDING_LEADERSHIP: ReadonlySet<keyof UnguardedAccess> = new Set([
  * `CALLS_NEEDING_LEADERSHIP`, and prevents that call by rejecting.
  */
 export function accessThrough(
-  child: CallProcess,
+  child: RepositoryProcess,
   signal: AbortSignal,
   confirm?: () => Promise<void>,
 ): RepositoryAccess {
@@ -65,6 +82,7 @@ export function accessThrough(
       })) as never;
     };
   return guardRemovals({
+    cipher: child.cipher,
     list: method('list'),
     size: method('size'),
     read: method('read'),

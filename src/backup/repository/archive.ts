@@ -12,7 +12,8 @@ import type { Row } from '@lockholm/platform/database/contract';
 import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract';
 import { BackupError, damagedFile, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
-import { FORMAT } from './identity.ts';
+import { BATCH_SIZE, decryptBatch, needsEncryption } from './encrypted-records.ts';
+import { FORMAT, isKnownFormat } from './identity.ts';
 import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';
 import { pointOfOutline } from './recovery-point.ts';
 import type { Repository, Upload } from './repository.ts';
@@ -40,8 +41,18 @@ export interface ArchiveProof {
 }
 
 export interface Archive<Summary = unknown> extends ArchiveProof {
-  readonly summary: Summary & { readonly records: { readonly size: number; readonly sha256: string } };
+  readonly summary: Summary & { readonly records: StoredRecords };
 }
+
+/** Describes the records as they are stored, so they can be checked without the seal. */
+interface StoredRecords {
+  readonly size: number;
+  readonly sha256: string;
+  /** The id of the backup key. It is absent if the archive was written without encryption. */
+  readonly keyId?: string;
+}
+
+type ArchiveRecord = readonly [RecordHeader, Buffer];
 
 /**
  * Returns a proof in the form of a database row, so that an engine can authenticate it. No table has this
@@ -58,7 +69,16 @@ export const proofRow = (proof: ArchiveProof): Row => ({
 const checksumOf = (name: string, summary: Buffer, mac: Uint8Array): Buffer =>
   createHash('sha256').update(name).update(summary).update(mac).digest();
 
-/** Streams records into a repository. Calls MUST NOT overlap. */
+/** Returns the lengths and the header of a record. */
+function encodeStart(head: RecordHeader, body: Uint8Array): Buffer {
+  const start = Buffer.from(' '.repeat(LENGTHS_SIZE) + JSON.stringify(head));
+  if (start.length + body.length > MAX_SIZE) throw new RangeError('a record is too large for a backup');
+  start.writeUInt32BE(start.length - LENGTHS_SIZE, 0);
+  start.writeUInt32BE(body.length, 4);
+  return start;
+}
+
+/** Streams records into a repository, and encrypts those that need it. Calls MUST NOT overlap. */
 export class ArchiveWriter {
   readonly #repository: Repository;
   readonly #upload: Upload;
@@ -66,6 +86,9 @@ export class ArchiveWriter {
   #parts: Uint8Array[] = [];
   #size = 0;
   #written = 0;
+  /** The records that are waiting to be encrypted together, and their size in bytes. */
+  #batch: Uint8Array[] = [];
+  #batchSize = 0;
 
   constructor(repository: Repository, name: string) {
     this.#repository = repository;
@@ -77,18 +100,21 @@ export class ArchiveWriter {
     return this.#upload.id;
   }
 
-  /** The number of bytes of the records so far. */
+  /** The number of bytes of the stored records so far. */
   get size(): number {
     return this.#size;
   }
 
   async add(head: RecordHeader, body: Uint8Array = NO_BODY): Promise<void> {
-    const start = Buffer.from(' '.repeat(LENGTHS_SIZE) + JSON.stringify(head));
-    if (start.length + body.length > MAX_SIZE) throw new RangeError('a record is too large for a backup');
-    start.writeUInt32BE(start.length - LENGTHS_SIZE, 0);
-    start.writeUInt32BE(body.length, 4);
-    this.#parts.push(start, body);
-    this.#size += start.length + body.length;
+    const start = encodeStart(head, body);
+    if (this.#repository.cipher !== undefined && needsEncryption(head)) {
+      this.#batch.push(start, body);
+      this.#batchSize += start.length + body.length;
+      if (this.#batchSize >= BATCH_SIZE) this.#endBatch();
+    } else {
+      this.#endBatch();
+      this.#store(start, body);
+    }
     if (this.#size - this.#written < COPY_CHUNK) return;
     await this.#repository.append(this.#upload, this.#written, this.#takeBuffered());
     this.#written = this.#size;
@@ -118,9 +144,10 @@ export class ArchiveWriter {
     facts = {},
   ): Promise<boolean> {
     const { archive, isNew } = await this.#finish(facts, authenticator);
-    return (
-      isNew || (await checkArchive(this.#repository, archive.name).catch(ignoreDamage))?.hash === archive.hash
-    );
+    if (isNew) return true;
+    // The summaries may differ, because an earlier release may have written the existing archive.
+    const existing = await checkArchive(this.#repository, archive.name).catch(ignoreDamage);
+    return existing?.summary.records.sha256 === archive.summary.records.sha256;
   }
 
   async #finish<Summary extends object>(
@@ -129,11 +156,17 @@ export class ArchiveWriter {
     outline?: Outline,
   ): Promise<{ readonly archive: Archive<Summary>; readonly isNew: boolean }> {
     const { name } = this.#upload;
+    const { cipher } = this.#repository;
+    this.#endBatch();
     const rest = this.#takeBuffered();
     const summary = {
       ...facts,
       format: FORMAT,
-      records: { size: this.#size, sha256: this.#digest.digest('hex') },
+      records: {
+        size: this.#size,
+        sha256: this.#digest.digest('hex'),
+        ...(cipher && { keyId: cipher.keyId }),
+      },
     };
     const bytes = Buffer.from(canonicalJson(summary));
     const proof = { name, hash: hash('sha256', bytes, 'hex'), mac: '' };
@@ -144,6 +177,20 @@ export class ArchiveWriter {
     const text = outline && JSON.stringify({ ...outline, hash: proof.hash });
     const isNew = await this.#repository.publish(this.#upload, text);
     return { archive: { ...proof, mac: Buffer.from(mac).toString('hex'), summary }, isNew };
+  }
+
+  #store(start: Buffer, body: Uint8Array): void {
+    this.#parts.push(start, body);
+    this.#size += start.length + body.length;
+  }
+
+  #endBatch(): void {
+    if (this.#batchSize === 0) return;
+    const cipher = assertDefined(this.#repository.cipher, 'cipher');
+    const body = cipher.encryptBatch(this.#upload.name, Buffer.concat(this.#batch));
+    this.#batch = [];
+    this.#batchSize = 0;
+    this.#store(encodeStart(['encrypted'], body), body);
   }
 
   #takeBuffered(): Buffer {
@@ -175,7 +222,7 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   if (summary?.records?.size !== at) throw damagedFile(name);
   // Only recovery points and snapshots have a schema, and they must state their format.
   const { format = 'schema' in summary ? 0 : FORMAT } = summary as { format?: unknown };
-  if (format !== FORMAT) throw new BackupError('unknown-version', unknownVersionMessage(name, format));
+  if (!isKnownFormat(format)) throw new BackupError('unknown-version', unknownVersionMessage(name, format));
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
 
@@ -232,22 +279,49 @@ export async function checkArchive<Summary>(repository: Repository, name: string
   return archive;
 }
 
-/** Yields the records. Rejects with BackupError `damaged`, possibly after the last one. */
-export async function* readRecords(
+/**
+ * Yields the records, decrypted. Rejects with BackupError `damaged`, possibly after the last one, and also if
+ * the repository lacks their key.
+ */
+export async function* readRecords(repository: Repository, archive: Archive): AsyncGenerator<ArchiveRecord> {
+  for await (const record of readStoredRecords(repository, archive)) {
+    const [[kind], body] = record;
+    if (kind !== 'encrypted') yield record;
+    else yield* recordsOfBatch(repository, archive.name, body);
+  }
+}
+
+/** Like `readRecords`, but leaves the batches encrypted. So it needs no key. */
+export async function* readStoredRecords(
   repository: Repository,
   archive: Archive,
-): AsyncGenerator<readonly [RecordHeader, Buffer]> {
-  let rest = NO_BODY;
-  for await (const chunk of readChunks(repository, archive)) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= LENGTHS_SIZE) {
-      const body = LENGTHS_SIZE + rest.readUInt32BE(0);
-      const end = body + rest.readUInt32BE(4);
-      if (end > MAX_SIZE) throw damagedFile(archive.name);
-      if (end > rest.length) break;
-      yield [parse(rest.subarray(LENGTHS_SIZE, body), archive.name), rest.subarray(body, end)];
-      rest = rest.subarray(end);
-    }
-  }
+): AsyncGenerator<ArchiveRecord> {
+  let rest: Buffer = NO_BODY;
+  for await (const chunk of readChunks(repository, archive))
+    rest = yield* splitRecords(Buffer.concat([rest, chunk]), archive.name);
   if (rest.length > 0) throw damagedFile(archive.name);
+}
+
+/** Yields the records in the body of an `encrypted` record. Throws BackupError `damaged`. */
+export function* recordsOfBatch(
+  repository: Repository,
+  name: string,
+  batch: Buffer,
+): Generator<ArchiveRecord> {
+  const rest = yield* splitRecords(decryptBatch(repository, name, batch), name);
+  if (rest.length > 0) throw damagedFile(name);
+}
+
+/** Yields the whole records at the start of `bytes`, and returns the bytes after them. */
+function* splitRecords(bytes: Buffer, name: string): Generator<ArchiveRecord, Buffer> {
+  let rest = bytes;
+  while (rest.length >= LENGTHS_SIZE) {
+    const body = LENGTHS_SIZE + rest.readUInt32BE(0);
+    const end = body + rest.readUInt32BE(4);
+    if (end > MAX_SIZE) throw damagedFile(name);
+    if (end > rest.length) break;
+    yield [parse(rest.subarray(LENGTHS_SIZE, body), name), rest.subarray(body, end)];
+    rest = rest.subarray(end);
+  }
+  return rest;
 }

@@ -257,6 +257,7 @@ export function bucketRepository(
   }
 
   const repository: WritableRepository = {
+    cipher,
     async list(folder) {
       if (folder === 'partial') return [...uploads.keys()].sort();
       if (folder === 'files') return listGroups(client, copies);

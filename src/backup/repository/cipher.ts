@@ -1,6 +1,7 @@
 /**
- * Encrypts the files and file names of a backup repository in an S3 bucket. An encrypted object has a header,
- * the encrypted chunks, an outline (only in a recovery point: a short summary in plaintext) and a hash:
+ * Encrypts a backup: in every repository the rows and the audit log (encrypted-records.ts), and in an S3
+ * bucket also whole files and their names. An encrypted object has a header, the encrypted chunks, an outline
+ * (only in a recovery point: a short summary in plaintext) and a hash:
  * docs/internals/formats/backups.md#a-repository-in-a-bucket.
  */
 
@@ -21,6 +22,10 @@ const SALT_SIZE = 32;
 export const HEADER_SIZE = SALT_AT + SALT_SIZE;
 export const CHUNK_SIZE = 64 * 1024;
 const STORED_CHUNK_SIZE = CHUNK_SIZE + GCM_TAG_SIZE;
+/** The bytes that `encryptBatch` adds. */
+export const BATCH_OVERHEAD = SALT_SIZE + GCM_TAG_SIZE;
+/** The id is in the names of log files, which must fit into 255 bytes even as encrypted aliases. */
+const KEY_ID_DIGITS = 12;
 const OUTLINE_SIZE = 2048;
 const NONE = Buffer.alloc(0);
 
@@ -92,6 +97,8 @@ export function generationIn(header: Buffer): number {
  */
 export class RepositoryCipher {
   readonly generation: number;
+  /** Identifies the backup key, in hexadecimal. It is not secret. */
+  readonly keyId: string;
   readonly #key: KeyObject;
   /** The header up to the salt. */
   readonly #start = Buffer.alloc(SALT_AT);
@@ -102,6 +109,21 @@ export class RepositoryCipher {
     MAGIC.copy(this.#start);
     this.#start.writeUInt32BE(generation, MAGIC.length);
     this.#ivOf('').copy(this.#start, SALT_AT - IV_SIZE);
+    this.keyId = this.#start.toString('hex', SALT_AT - IV_SIZE).slice(0, KEY_ID_DIGITS);
+  }
+
+  /** Encrypts a part of the file `name` under a key of its own, so that it can be decrypted alone. */
+  encryptBatch(name: string, plaintext: Uint8Array, salt = randomBytes(SALT_SIZE)): Buffer {
+    const key = this.#derive(labels.file, salt);
+    const { ciphertext, tag } = gcmEncrypt(key, FIXED_NONCE, Buffer.from(name), plaintext);
+    return Buffer.concat([salt, ciphertext, tag]);
+  }
+
+  /** Returns undefined unless the batch was encrypted with this key, for the file `name`. */
+  decryptBatch(name: string, batch: Buffer): Buffer | undefined {
+    if (batch.length < BATCH_OVERHEAD) return undefined;
+    const key = this.#derive(labels.file, batch.subarray(0, SALT_SIZE));
+    return gcmOpen(key, FIXED_NONCE, Buffer.from(name), batch.subarray(SALT_SIZE));
   }
 
   /** Whether an object with this header was encrypted with this cipher's key. */

@@ -84,9 +84,8 @@ export function folderRepository(root: string): WritableRepository {
   const repository: WritableRepository = {
     ...folderReader(root),
     remove,
-    // A folder repository adds no encryption of its own (keys and objects are already encrypted). It
-    // therefore has no copies that only an earlier seal can decrypt, and needs no outlines, which are the
-    // unencrypted summaries of encrypted recovery points.
+    // In a folder, only rows and the audit log are encrypted (encrypted-records.ts). Every seal can read the
+    // summaries and the copies of content, so no outlines are needed, and a rotation leaves no copy behind.
     outline: async () => undefined,
     removeEarlierCopies: async () => undefined,
     keepsVersions: async () => false,

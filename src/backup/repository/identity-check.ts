@@ -6,7 +6,7 @@
 
 import { damagedFile, ignoreDamage, missingFile } from '../errors.ts';
 import { openArchive } from './archive.ts';
-import { findFormatError, IDENTITY_FILE, identityText, readIdentityText } from './identity.ts';
+import { findFormatError, IDENTITY_FILE, isIntactIdentity, readIdentityText } from './identity.ts';
 import { listRecoveryPoints, type Repository, requireRepository } from './repository.ts';
 
 /**
@@ -29,7 +29,7 @@ export async function findIdentityDamage(repository: Repository, id: string): Pr
     return missingFile(IDENTITY_FILE).message;
   }
   await requireKnownFormat(repository, text);
-  return text === identityText(id) ? undefined : damagedFile(IDENTITY_FILE).message;
+  return isIntactIdentity(text, id) ? undefined : damagedFile(IDENTITY_FILE).message;
 }
 
 async function requireKnownFormat(repository: Repository, text: string): Promise<void> {

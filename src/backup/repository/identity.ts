@@ -14,16 +14,23 @@ interface Files {
 
 export const IDENTITY_FILE = 'repository.json';
 
-/** The version of the repository's format. */
-export const FORMAT = 4;
+/** The version of the repository's format that this release writes. */
+export const FORMAT = 5;
+/** The versions that it reads. A repository that an earlier release began has archives of several. */
+const KNOWN_FORMATS: readonly number[] = [4, FORMAT];
 const MAX_BYTES = 1024;
 
 export interface RepositoryIdentity {
-  readonly format: typeof FORMAT;
   readonly id: string;
 }
 
-export const identityText = (id: string): string => `${JSON.stringify({ format: FORMAT, id })}\n`;
+export const isKnownFormat = (format: unknown): boolean => KNOWN_FORMATS.some((known) => known === format);
+
+export const identityText = (id: string, format = FORMAT): string => `${JSON.stringify({ format, id })}\n`;
+
+/** Whether `text` is the identity file of the repository `id`, in any known format. */
+export const isIntactIdentity = (text: string, id: string): boolean =>
+  KNOWN_FORMATS.some((format) => text === identityText(id, format));
 
 /** Returns the error for a place that has no repository. */
 export const noRepository = (): BackupError =>
@@ -38,17 +45,17 @@ export async function readIdentityText(repository: Files): Promise<string | unde
   return (await repository.read(IDENTITY_FILE, 0, MAX_BYTES)).toString();
 }
 
-/** Returns BackupError `unknown-version` if the text of an identity file states another format. */
+/** Returns BackupError `unknown-version` if the text of an identity file states an unknown format. */
 export function findFormatError(text: string): BackupError | undefined {
   const format = Number(/^\{"format":(\d+)[,}]/.exec(text)?.[1] ?? FORMAT);
-  if (format === FORMAT) return undefined;
+  if (isKnownFormat(format)) return undefined;
   return new BackupError(
     'unknown-version',
     `${unknownVersionMessage('the backup', format)}. If no other version wrote there, ${IDENTITY_FILE} is damaged: delete that file`,
   );
 }
 
-/** Rejects with BackupError unless the identity file is intact, and states this format. */
+/** Rejects with BackupError unless the identity file is intact, and states a known format. */
 export async function readIdentity(repository: Files): Promise<RepositoryIdentity> {
   const text = await readIdentityText(repository);
   if (text === undefined) throw noRepository();
@@ -56,5 +63,5 @@ export async function readIdentity(repository: Files): Promise<RepositoryIdentit
   if (error !== undefined) throw error;
   const id = /^\{"format":\d+,"id":"([0-9A-Za-z-]{1,64})"/.exec(text)?.[1];
   if (id === undefined) throw damagedFile(IDENTITY_FILE);
-  return { format: FORMAT, id };
+  return { id };
 }

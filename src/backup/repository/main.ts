@@ -7,7 +7,7 @@ import { authoritiesFile, followExtraAuthorities, TrustMaterial } from '@lockhol
 import { serveCalls } from '@lockholm/base/processes/call-process';
 import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { BucketClient } from '@lockholm/platform/bucket/client';
-import type { RepositoryCalls, RepositoryPlace } from './access.ts';
+import type { ProcessPlace, RepositoryCalls } from './access.ts';
 import { bucketRepository } from './bucket.ts';
 import { RepositoryCipher } from './cipher.ts';
 import { writeCopy } from './copies.ts';
@@ -16,7 +16,7 @@ import { folderRepository, removeFolder } from './folder.ts';
 const { NODE_EXTRA_CA_CERTS: extra } = process.env;
 if (extra) followExtraAuthorities(new TrustMaterial(authoritiesFile('NODE_EXTRA_CA_CERTS', extra)));
 
-serveCalls(({ path, bucket }: RepositoryPlace, progress): RepositoryCalls => {
+serveCalls(({ path, bucket }: ProcessPlace, progress): RepositoryCalls => {
   const repository = bucket
     ? bucketRepository(
         new BucketClient(bucket.settings, { progress }),

@@ -206,7 +206,7 @@ export const needsOtherSeal = (
     'seal',
     [
       ...damage,
-      `${name} is encrypted for another seal: use generation ${summary.seal} of the seal of its server`,
+      `${name} is encrypted for another seal: use generation ${summary.seal ?? 1} of the seal of its server`,
     ].join('; '),
   );
 
@@ -216,7 +216,7 @@ export const needsOtherSeal = (
 export interface ContentSummary {
   /** The number of rows, files and ranges that the server no longer had, or that were damaged. */
   readonly lost: number;
-  /** The rows that name the first few of them. */
+  /** The rows that name the first few of them. Names of rows are stored as `encryptRowName` returns them. */
   readonly lostRows?: readonly string[];
   /** The rows whose losses in earlier indexes have ended: this index has their content, or they are gone. */
   readonly retried?: readonly string[];
@@ -236,6 +236,7 @@ export type RecordHeader =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string, fault?: 'damaged']
   | readonly [kind: 'unnumbered']
   | readonly [kind: 'block']
+  | readonly [kind: 'encrypted']
   | readonly [kind: 'range', path: string, at: number]
   | readonly [kind: 'span', path: string, first: number, last: number, start: number, size: number]
   | readonly [kind: 'file', path: string]

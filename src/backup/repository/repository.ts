@@ -7,11 +7,17 @@
 import { hash } from 'node:crypto';
 import { basename } from 'node:path';
 import { randomUUID } from '@lockholm/base/crypto/random';
+import type { RepositoryCipher } from './cipher.ts';
 import { IDENTITY_FILE, noRepository } from './identity.ts';
 import type { RecoveryPoint } from './recovery-point.ts';
 
 /** Storage for files that never change. An implementation MUST NOT recreate a repository that is missing. */
 export interface Repository {
+  /**
+   * Encrypts and decrypts the rows and the audit log (encrypted-records.ts). A server's access always has it.
+   * Without it, files can still be verified and copied.
+   */
+  readonly cipher?: RepositoryCipher | undefined;
   /**
    * Returns the full names of a folder's files, in order. An implementation may list a copy under any
    * subfolder of `files`.

@@ -5,22 +5,21 @@
  * An archive has one hash, so `readRecords` refuses all of it for one wrong bit. And each record's sizes lead
  * to the next, so a wrong size hides the rest. This file instead searches for the start of each record
  * header. What it finds is not authenticated: the caller MUST check each record, by a row's MAC or a range's
- * checksum.
+ * checksum. Encrypted records are found by the batch, so damage costs all records of its batch.
  */
 
 import { ignoreDamage } from '../errors.ts';
-import { LENGTHS_SIZE, MAX_SIZE } from './archive.ts';
+import { LENGTHS_SIZE, MAX_SIZE, recordsOfBatch } from './archive.ts';
+import { CHUNK_SIZE } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
 import type { RecordHeader } from './recovery-point.ts';
 import type { Repository } from './repository.ts';
 
 type HeaderOf<Kind> = Extract<RecordHeader, { 0: Kind }>;
 
-/**
- * The size of an encrypted chunk. It repeats the constant in cipher.ts, because the API process must not load
- * that file.
- */
-const CHUNK_SIZE = 64 * 1024;
+/** Every record's header begins with these bytes. */
+const HEAD_START = Buffer.from('["');
+const BATCH_HEAD = Buffer.from(JSON.stringify(['encrypted'] satisfies RecordHeader));
 
 /** For each kind of record, the types of the header's elements after the kind. */
 const MEMBERS = {
@@ -38,7 +37,35 @@ export async function* salvageRecords<Kind extends keyof typeof MEMBERS>(
   name: string,
   kind: Kind,
 ): AsyncGenerator<readonly [HeaderOf<Kind>, Buffer]> {
-  const marker = Buffer.from(`["${kind}",`);
+  const markers = [Buffer.from(`["${kind}",`), BATCH_HEAD];
+  for await (const [start, body] of findRecords(repository, name, markers)) {
+    if (BATCH_HEAD.equals(start)) {
+      yield* salvageBatch(repository, name, body, kind);
+      continue;
+    }
+    const head = parseHead(start, kind);
+    if (head !== undefined) yield [head, body];
+  }
+}
+
+/** Returns the records of one kind in an encrypted batch, or none if it cannot be decrypted. */
+function salvageBatch<Kind>(repository: Repository, name: string, batch: Buffer, kind: Kind) {
+  try {
+    return [...recordsOfBatch(repository, name, batch)].filter(
+      (record): record is readonly [HeaderOf<Kind>, Buffer] => record[0][0] === kind,
+    );
+  } catch (error) {
+    return ignoreDamage(error) ?? [];
+  }
+}
+
+/** Yields the header and the body of everything that looks like a record, and begins with a marker. */
+async function* findRecords(
+  repository: Repository,
+  name: string,
+  markers: readonly Buffer[],
+): AsyncGenerator<readonly [head: Buffer, body: Buffer]> {
+  const longest = Math.max(...markers.map(({ length }) => length));
   const chunks = readDespiteDamage(repository, name);
   let rest = Buffer.alloc(0);
   async function readMore(): Promise<boolean> {
@@ -46,20 +73,24 @@ export async function* salvageRecords<Kind extends keyof typeof MEMBERS>(
     if (!done) rest = Buffer.concat([rest, value]);
     return !done;
   }
+  const isNextHead = (marker: Buffer) =>
+    marker.equals(rest.subarray(LENGTHS_SIZE, LENGTHS_SIZE + marker.length));
   for (;;) {
-    const start = rest.indexOf(marker, LENGTHS_SIZE);
+    const start = rest.indexOf(HEAD_START, LENGTHS_SIZE);
     if (start < 0) {
       // Keep the bytes that may begin a record of the next chunk.
-      rest = rest.subarray(-(LENGTHS_SIZE + marker.length - 1));
+      rest = rest.subarray(-(LENGTHS_SIZE + HEAD_START.length - 1));
       if (await readMore()) continue;
       return;
     }
     rest = rest.subarray(start - LENGTHS_SIZE);
+    while (rest.length < LENGTHS_SIZE + longest && (await readMore()));
     const body = LENGTHS_SIZE + rest.readUInt32BE(0);
     const end = body + rest.readUInt32BE(4);
-    while (end <= MAX_SIZE && rest.length < end && (await readMore()));
-    const head = end <= rest.length ? parseHead(rest.subarray(LENGTHS_SIZE, body), kind) : undefined;
-    if (head !== undefined) yield [head, rest.subarray(body, end)];
+    if (end <= MAX_SIZE && markers.some(isNextHead)) {
+      while (rest.length < end && (await readMore()));
+      if (end <= rest.length) yield [rest.subarray(LENGTHS_SIZE, body), rest.subarray(body, end)];
+    }
     // The size may be wrong, so the search continues within this record.
     rest = rest.subarray(1);
   }

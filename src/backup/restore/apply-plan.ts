@@ -11,6 +11,7 @@ import type { EncodedEvent } from '@lockholm/platform/audit/contract';
 import { readRestoredLog } from '@lockholm/platform/audit/journal/restored-log';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
+import { canDecrypt } from '../repository/encrypted-records.ts';
 import { historyOf } from '../repository/histories.ts';
 import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -69,6 +70,7 @@ export async function saveLaterCalls(
   if (plan.target.summary.seal !== point.seal) return [];
   // After an earlier rollback, no single log has all the later calls.
   if ((plan.target.summary.historyFrom ?? 1) > point.number) return [];
+  if (!canDecrypt(repository, plan.target.summary.records.keyId)) return [];
   using files = new TargetFiles(join(data, 'later'));
   const { lostBefore } = await applyPlan(repository, plan, files, () => undefined);
   // Write the list only if no later entry is lost, because a list that lacks a revocation would be worse than

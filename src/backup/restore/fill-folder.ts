@@ -11,17 +11,16 @@ import { unknownVersionMessage } from '@lockholm/base/unknown-version';
 import type { ClusterImage } from '@lockholm/cloudhsm';
 import { hasVolumeHost } from '@lockholm/ebs';
 import { HSM_BACKUPS_FOLDER } from '@lockholm/keys/hsm-host/files';
-import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
 import type { Row } from '@lockholm/platform/database/contract';
 import { openDiskMap, openStoreLoader, type StoreLoader } from '@lockholm/platform/database/restore';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { OLDEST_SCHEMA } from '@lockholm/platform/database/schema-version';
-import { openUnverifiedRows, readUnverifiedRow } from '@lockholm/platform/database/sqlite/inspect';
+import { openUnverifiedRows } from '@lockholm/platform/database/sqlite/inspect';
 import { generationOf } from '@lockholm/s3';
-import { decodeState, domainRow } from '@lockholm/seal-rotation/domain-keys/state-row';
 import { BackupError } from '../errors.ts';
 import { copyRecordTable, copyRowId } from '../last-copies/records.ts';
 import { type ArchiveProof, isOutline, proofRow } from '../repository/archive.ts';
+import { canDecrypt } from '../repository/encrypted-records.ts';
 import { findNewestRecoveryPoint } from '../repository/newest.ts';
 import { withProgress } from '../repository/progress.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
@@ -48,6 +47,7 @@ import { TargetFiles } from './target-files.ts';
 import { TargetRows } from './target-rows.ts';
 import { requireNoLocalData } from './target-store.ts';
 import type { TargetVolumes } from './target-volumes.ts';
+import { unsealRepository } from './unseal.ts';
 
 /** The maximum number of losses of one kind that are listed by name. */
 const MAX_NAMED = 1000;
@@ -81,14 +81,15 @@ export async function fillFolder(
 ): Promise<RestoreResult> {
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<RequiredRef>(join(folder, 'wanted.db'));
-  const repository = withProgress(repositoryOf(options), options.progress);
-  const plan = await planRestore(repository, options.at);
+  const sealed = withProgress(repositoryOf(options), options.progress);
+  const plan = await planRestore(sealed, options.at);
   const point = plan.target.summary;
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(
       'damaged',
       `${plan.damage[0]} in ${options.backup}: use another copy of the backup, or choose an earlier recovery point with --at ${new Date(point.time).toISOString()}. Nothing was restored`,
     );
+  const repository = await unsealRepository(sealed, plan, options.openSeal);
   const restored = await withDownloads(options, files, (copyFile) =>
     restoreRecoveryPoint({ options, repository, plan, point, files, copyFile, wanted, bucket, volumeHost }),
   );
@@ -104,7 +105,6 @@ async function restoreRecoveryPoint(restore: Restore): Promise<RestoreResult> {
 
   using store = openStoreLoader(databasePath(folder));
   const rows = await restoreRowsAndLog(restore, store);
-  await options.checkSeal?.(readSealedPoint(folder, point));
   await options.selection?.check(folder, (ref) => readLaterStates(repository, point, ref));
   await writeFile(nodePath(folder), `${point.node}\n`, { mode: 0o600 });
 
@@ -305,6 +305,7 @@ async function endsUnreadably(
 ): Promise<boolean> {
   const { head, damaged } = await findNewestRecoveryPoint(repository);
   if (head === undefined || isOutline(head) || head.summary.seal !== point.seal) return true;
+  if (!canDecrypt(repository, head.summary.records.keyId)) return true;
   return damaged.length + plan.damage.length > 0;
 }
 
@@ -389,9 +390,4 @@ const nameRows = (rows: readonly Row[]): readonly string[] => [
 async function findHostedCaptures(folder: string): Promise<Pick<PendingRestore, 'captures'>> {
   using rows = openUnverifiedRows(databasePath(folder));
   return (await hasVolumeHost(rows)) ? { captures: await listCaptures(rows) } : {};
-}
-
-function readSealedPoint(folder: string, { seal: generation = 1, time }: RecoveryPoint): SealedRecoveryPoint {
-  const row = readUnverifiedRow(databasePath(folder), domainRow.table, domainRow.id);
-  return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }

@@ -12,7 +12,7 @@ import { decodeRow } from '@lockholm/platform/database/row-content';
 import { RowError, type Rows } from '@lockholm/platform/database/rows-contract';
 import { openUnverifiedRows } from '@lockholm/platform/database/sqlite/inspect';
 import { BackupError } from '../errors.ts';
-import { openArchive, readRecords } from '../repository/archive.ts';
+import { openArchive, readStoredRecords } from '../repository/archive.ts';
 import { type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { planRestore } from './plan.ts';
@@ -49,8 +49,9 @@ export async function lacksTheft(
 }
 
 /**
- * Returns the last record of a theft that can be read on the way to the newest recovery point. Files that are
- * damaged, or encrypted for another seal, end the search, because they must not prevent a rollback.
+ * Returns the last record of a theft that can be read on the way to the newest recovery point. In a folder,
+ * that row is not encrypted. Files that are damaged, or in a bucket encrypted for another seal, end the
+ * search, because they must not prevent a rollback.
  */
 export async function findNewestTheft(repository: Repository): Promise<Theft | undefined> {
   let theft: Theft | undefined;
@@ -58,7 +59,7 @@ export async function findNewestTheft(repository: Repository): Promise<Theft | u
     const { snapshot, changes } = await planRestore(repository);
     for (const { name } of [snapshot, ...changes]) {
       const archive = await openArchive<RecoveryPoint>(repository, name);
-      for await (const [head, body] of readRecords(repository, archive)) {
+      for await (const [head, body] of readStoredRecords(repository, archive)) {
         const row = head[0] === 'row' ? rowOfRecord(head, body) : undefined;
         if (row && isTheftRow(row) && !row.isDamaged) theft = decodeRow<Theft>(row).value;
       }

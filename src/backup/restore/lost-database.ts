@@ -30,7 +30,7 @@ async function hasRecoveryPoints(path: string, settings: Settings): Promise<bool
   const bucket = backupBucket(settings);
   // The names of recovery points are not encrypted, so any key lists them.
   const key = { generation: 1, key: Buffer.alloc(32).toString('base64') };
-  const child = repositoryProcess({ path, bucket: bucket && { settings: bucket, key } });
+  const child = repositoryProcess({ path, key, bucket });
   try {
     const repository = accessThrough(child, new AbortController().signal);
     // An unmounted disk has no recovery points either.
@@ -43,8 +43,8 @@ async function hasRecoveryPoints(path: string, settings: Settings): Promise<bool
 
 /** Returns the error that refuses a start on empty storage. `evidence` says why the server is not new. */
 export function lostDatabase(settings: Settings, evidence: string): BackupError {
-  const { data, store } = settings;
-  const command = restoreCommand(settings) + restoreFlags(settings);
+  const { data, store, backup } = settings;
+  const command = restoreCommand({ data, backup }) + restoreFlags(settings);
   const hasPassword = store !== null && new URL(store).password !== '';
   const lines = [
     `${store === null ? `${data} has no database` : 'The database is empty'}, but ${evidence}. The server was not started.`,

@@ -1,7 +1,7 @@
 /** The options and the result of `restoreBackup` (restore.ts). */
 
 import type { OnOutage } from '@lockholm/base/net/outage';
-import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
+import type { BackupKey, SealedRecoveryPoint } from '@lockholm/keys/seal/state';
 import type { BucketSettings } from '@lockholm/platform/bucket/settings';
 import type { Row, RowRef } from '@lockholm/platform/database/contract';
 import type { Database } from '@lockholm/platform/database/postgres';
@@ -78,8 +78,11 @@ export interface RestoreOptions {
   readonly waitsForContent?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
-  /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
-  readonly checkSeal?: (point: SealedRecoveryPoint) => Promise<void>;
+  /**
+   * Returns the backup key of the operator's seal, or undefined if that seal is absent or stays sealed. It
+   * rejects if the server could not start with that seal. It is not needed if `repository` has a cipher.
+   */
+  readonly openSeal?: (point: SealedRecoveryPoint) => Promise<BackupKey | undefined>;
   /** Called with the number of bytes read so far. */
   readonly progress?: (bytes: number) => void;
 }

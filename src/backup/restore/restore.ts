@@ -1,6 +1,6 @@
 /**
- * Restores one recovery point into a new data folder, without a server. Only a repository in a bucket needs
- * the seal.
+ * Restores one recovery point into a new data folder, without a server. It needs the seal to decrypt the
+ * rows and the audit log (unseal.ts).
  *
  * A server must never start on half a restore, so the work is done in a temporary folder, which is renamed at
  * the end. The steps are:

@@ -29,12 +29,17 @@ import { lockholmEvent } from '@lockholm/platform/audit/lockholm-event';
 import { framesOfFile, framesOfPoints } from '../copies/log.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
+import { decodeLogChunk } from '../repository/log-files.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
 import type { TargetFiles } from './target-files.ts';
 
 const FRAMES_PATH = `${JOURNAL_FOLDER}/${RESTORED_FRAMES}`;
 const PLACEHOLDERS_PER_BLOCK = 500;
+
+/** Passes the frames of a log file to `take`. */
+const readFromFile = (repository: Repository, file: LogFile, take: (bytes: Buffer) => void): Promise<void> =>
+  readCopy(repository, copyName(logFilePath(file)), (chunk) => take(decodeLogChunk(repository, file, chunk)));
 
 /** Passes the frames of a log file to `take`, as far as recovery points still have them. */
 async function readFromPoints(
@@ -83,8 +88,7 @@ export class TargetLog {
   async addFiles(repository: Repository, snapshot: RecoveryPoint): Promise<void> {
     const files = snapshot.segments.map(requireLogFile);
     for (const [i, file] of files.entries()) {
-      if (await this.#addIfExact(file, (take) => readCopy(repository, copyName(logFilePath(file)), take)))
-        continue;
+      if (await this.#addIfExact(file, (take) => readFromFile(repository, file, take))) continue;
       const problem = `${copyName(logFilePath(file))} is missing or damaged`;
       if (await this.#addIfExact(file, (take) => readFromPoints(repository, file, take))) {
         this.losses.push(`${problem}, but earlier recovery points had its entries`);

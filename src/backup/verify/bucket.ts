@@ -9,7 +9,7 @@ import { BackupError, ignoreDamage, missingFile } from '../errors.ts';
 import { openOutline } from '../repository/archive.ts';
 import { bucketRepository, generationOfCopy, listKeys, type ObjectStore } from '../repository/bucket.ts';
 import { matchesHash, type RepositoryCipher } from '../repository/cipher.ts';
-import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
+import { IDENTITY_FILE, isIntactIdentity } from '../repository/identity.ts';
 import { withProgress } from '../repository/progress.ts';
 import { needsOtherSeal } from '../repository/recovery-point.ts';
 import { firstRetained, listRecoveryPoints, pointName, pointNumberOf } from '../repository/repository.ts';
@@ -39,7 +39,7 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
   );
   if (identity === undefined) damage.push(missingFile(IDENTITY_FILE).message);
   // The sixth part between quotation marks is the repository's id.
-  else if (identity.toString() !== identityText(identity.toString().split('"')[5] ?? ''))
+  else if (!isIntactIdentity(identity.toString(), identity.toString().split('"')[5] ?? ''))
     damage.push(`${IDENTITY_FILE} is damaged`);
   // List the recovery points before reading the start marker, the file that names the oldest retained point.
   // A server that is pruning writes the marker first, so the points that it removes do not look like gaps.

@@ -10,6 +10,7 @@ import { collectDamage, ignoreDamage, missingFile } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
+import { decryptRowName } from '../repository/encrypted-records.ts';
 import { abandonedView, listOutlasting } from '../repository/histories.ts';
 import { readIdentity } from '../repository/identity.ts';
 import { findIdentityDamage } from '../repository/identity-check.ts';
@@ -242,13 +243,14 @@ class Verification implements AsyncDisposable {
       if (head[0] === 'file' && !(await isRemoved(copyName(head[1]))))
         await this.#checkCopy(copyName(head[1]));
       this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
-      if (head[0] === 'lost')
-        this.#lostRows.set(
-          head[2],
-          head[1] === ''
-            ? `${name} has the row ${head[2]}, which was damaged on the server`
-            : `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,
-        );
+      if (head[0] !== 'lost') continue;
+      const row = decryptRowName(this.#repository, head[2]);
+      this.#lostRows.set(
+        head[2],
+        head[1] === ''
+          ? `${name} has the row of ${row}, which was damaged on the server`
+          : `${name} lacks the content of ${row}, which the server had lost or found damaged`,
+      );
     }
   }
 

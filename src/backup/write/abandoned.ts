@@ -142,7 +142,7 @@ export class AbandonedHistories {
       created: first?.time ?? 0,
       completed: last?.time ?? source.clock.now(),
       holds: { domainKeys: source.domain.inForce.keys.map((key) => key.id) },
-      ...(bucket && { provider: new URL(bucket.settings.endpoint).host }),
+      ...(bucket && { provider: new URL(bucket.endpoint).host }),
     };
     for (const point of [first, last]) if (point !== undefined) record = withPoint(record, point);
     if (first !== undefined) record = withoutPointsBefore(record, first);

@@ -12,7 +12,7 @@ import { ignoreDamage } from '../errors.ts';
 import { getBackup } from '../record.ts';
 import { type Archive, checkArchive } from '../repository/archive.ts';
 import { isInRanges, listAbandoned } from '../repository/histories.ts';
-import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
+import { IDENTITY_FILE, identityText, readIdentityText } from '../repository/identity.ts';
 import { findIdentityDamage } from '../repository/identity-check.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import {
@@ -26,7 +26,7 @@ import {
   snapshotName,
   startName,
 } from '../repository/repository.ts';
-import { putMarker } from '../repository/reserve.ts';
+import { isRefusedWrite, putMarker } from '../repository/reserve.ts';
 import type { CheckedChain, KnownDamage } from './damage.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { BackupSource } from './source.ts';
@@ -130,7 +130,8 @@ async function readIfIntact(
 
 /**
  * Rewrites the identity file (repository.json) and the start marker (the file that names the oldest retained
- * recovery point) if they are damaged or missing.
+ * recovery point) if they are damaged or missing. It also raises the format that the identity file states, so
+ * that an earlier release refuses the repository even if it cannot read the newest recovery point.
  */
 export async function repairMarkers(
   repository: Repository,
@@ -140,7 +141,11 @@ export async function repairMarkers(
   if ((await findIdentityDamage(repository, id)) !== undefined) {
     await putFile(repository, IDENTITY_FILE, identityText(id), true);
     report({ kind: 'file', name: IDENTITY_FILE, outcome: 'repaired' });
-  }
+  } else if ((await readIdentityText(repository)) !== identityText(id))
+    // A full repository must still be pruned. The next maintenance tries again.
+    await putFile(repository, IDENTITY_FILE, identityText(id), true).catch(
+      (error: unknown) => isRefusedWrite(error) || Promise.reject(error),
+    );
   const { firstPoint = 1 } = (await getBackup(rows, id))?.value ?? {};
   if (firstPoint <= (await firstRetained(repository))) return;
   // An older copy of the repository has earlier recovery points, which a marker would hide.

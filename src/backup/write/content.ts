@@ -32,6 +32,7 @@ import { bucketTable, generationOf } from '@lockholm/s3';
 import { FileDamage, ignoreDamage } from '../errors.ts';
 import { type Archive, ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
+import { encryptRowName } from '../repository/encrypted-records.ts';
 import { pathWithin, readUpTo } from '../repository/folder-reader.ts';
 import type { ContentSummary, CopiedRow } from '../repository/recovery-point.ts';
 import { isHole, offsetOf } from '../repository/recovery-point.ts';
@@ -52,6 +53,8 @@ const READS_AT_ONCE = 16;
 const MAX_LOST_ROWS = 3;
 /** The path in a `lost` record if the row itself is damaged, so that its content is unknown. */
 const NO_PATH = '';
+/** Stands for the owner of a bucket whose row is damaged or deleted. */
+const UNKNOWN_ACCOUNT = 'unknown';
 /**
  * A *span* is a run of consecutive records in the archive of ranges. The index records where each span is, so
  * that a restore of one small object reads only its span (../restore/spans.ts). A span ends at this size.
@@ -193,7 +196,9 @@ export class ContentWriter {
     const summary = {
       lost: this.#lostCount,
       ...(this.#lostCount > 0 && { lostRows: [...this.#lostRows] }),
-      ...(retried.length > 0 && { retried: retried.map(({ name }) => name) }),
+      ...(retried.length > 0 && {
+        retried: retried.map(({ name }) => encryptRowName(this.#repository, name)),
+      }),
       ...this.#skippedSummary(),
     };
     return this.#index.publish(summary, this.#source.authenticator);
@@ -284,16 +289,16 @@ export class ContentWriter {
   }
 
   /**
-   * Returns the account that owns a bucket. It is used only to report whose content was skipped, so the
-   * bucket's name is the fallback.
+   * Returns the account that owns a bucket. It is used only to report whose content was skipped, in
+   * summaries that are not encrypted. So the fallback is not the bucket's name.
    */
   async #ownerOf(bucket: string): Promise<string> {
-    if (this.#damagedBuckets.has(bucket)) return bucket;
+    if (this.#damagedBuckets.has(bucket)) return UNKNOWN_ACCOUNT;
     const stored = await this.#source.rows.get(bucketTable, bucket).catch((error: unknown) => {
       if (!(error instanceof RowError) && !isCorruption(error)) throw error;
       this.#damagedBuckets.add(bucket);
     });
-    return stored?.value.account ?? bucket;
+    return stored?.value.account ?? UNKNOWN_ACCOUNT;
   }
 
   #enqueue(ref: FileRef, row: string, account: string | undefined): void {
@@ -334,8 +339,9 @@ export class ContentWriter {
     this.#lostCount += 1;
     const isServerFile = path !== NO_PATH && path !== rangesName(this.#indexName);
     if (isServerFile) this.#source.report({ kind: 'content', path, row });
-    if (this.#lostRows.size < MAX_LOST_ROWS) this.#lostRows.add(row);
-    return this.#index.add(['lost', path, row]);
+    const storedName = encryptRowName(this.#repository, row);
+    if (this.#lostRows.size < MAX_LOST_ROWS) this.#lostRows.add(storedName);
+    return this.#index.add(['lost', path, storedName]);
   }
 
   /**

@@ -13,7 +13,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '@lockholm/base/errors';
 import { assertDefined } from '@lockholm/base/ids';
-import type { CallProcess } from '@lockholm/base/processes/call-process';
 import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
 import { repeat } from '@lockholm/base/scheduling/repeat';
 import { retry } from '@lockholm/base/scheduling/retry';
@@ -21,7 +20,7 @@ import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { isDatabaseDown } from '@lockholm/platform/database/contract';
 import type { RepairedFile } from '../copies/contract.ts';
 import { BackupError, FileDamage } from '../errors.ts';
-import { accessThrough, repositoryProcess } from '../repository/access.ts';
+import { accessThrough, type RepositoryProcess, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { PointRange } from '../repository/histories.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
@@ -58,7 +57,7 @@ const isTransient = (error: unknown): boolean => isDatabaseDown(error) || error 
  */
 export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
-  readonly #repositoryProcess: CallProcess;
+  readonly #repositoryProcess: RepositoryProcess;
   readonly #damage: KnownDamage;
   readonly #maintenance = new TaskQueue();
   /** Writes a recovery point that begins after the call. Concurrent calls share one point. */

@@ -6,7 +6,8 @@
  * with the snapshot before it, and adds files only for later entries.
  *
  * The name of a log file contains the hash of its content. A lost server and its successor have different
- * events at the same indexes, and so neither can ever use a file of the other by mistake.
+ * events at the same indexes, and so neither can ever use a file of the other by mistake. It also
+ * contains the id of the key, so the first snapshot after a rotation of the seal writes all files again.
  */
 
 import { createHash } from 'node:crypto';
@@ -23,9 +24,10 @@ import { encodeBlock } from '@lockholm/platform/audit/journal/format';
 import type { JournalStore } from '@lockholm/platform/audit/journal/store';
 import { type LogSnapshot, snapshotLog } from '@lockholm/platform/audit/journal/transfer';
 import type { LogAuthenticator } from '@lockholm/platform/database/rows-contract';
+import { framesOfFile } from '../copies/log.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
-import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
+import { encodeLogFile } from '../repository/log-files.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';
@@ -140,11 +142,25 @@ export async function writeLogFiles(
   let from = first;
   for (const end of [...ends].filter((index) => first < index && index <= size).sort((a, b) => a - b)) {
     const known = trusted.get(from);
-    const isInRepository = known?.end === end && (await repository.copy(copyName(logFilePath(known)), null));
-    paths.push(isInRepository ? logFilePath(known) : await writeLogFile(repository, instant, from, end));
+    const reused = known?.end === end ? await reuseLogFile(repository, known) : undefined;
+    paths.push(reused ?? (await writeLogFile(repository, instant, from, end)));
     from = end;
   }
   return paths;
+}
+
+/**
+ * Returns the path of a log file with the entries of `known`, or undefined if the repository lacks them. An
+ * unencrypted file of an earlier release is encrypted from its own frames, because the server's copy of those
+ * entries may be damaged.
+ */
+async function reuseLogFile(repository: RepositoryAccess, known: LogFile): Promise<string | undefined> {
+  const file = { ...known, keyId: repository.cipher?.keyId };
+  async function* frames(): AsyncGenerator<Buffer> {
+    for await (const frame of framesOfFile(repository, known)) yield encodeLogFrame(frame);
+  }
+  const content = file.keyId === known.keyId ? null : encodeLogFile(repository, file, frames());
+  return (await repository.copy(copyName(logFilePath(file)), content)) ? logFilePath(file) : undefined;
 }
 
 /**
@@ -175,24 +191,8 @@ async function findEarlierFiles(
 async function writeLogFile(repository: RepositoryAccess, instant: Instant, first: number, end: number) {
   const digest = createHash('sha256');
   for await (const frame of instant.frames(first, end)) digest.update(frame);
-  const path = logFilePath({ first, end, sha256: digest.digest('hex') });
-  if (await repository.copy(copyName(path), chunksOf(instant.frames(first, end)))) return path;
+  const file = { first, end, sha256: digest.digest('hex'), keyId: repository.cipher?.keyId };
+  const content = encodeLogFile(repository, file, instant.frames(first, end));
+  if (await repository.copy(copyName(logFilePath(file)), content)) return logFilePath(file);
   throw new BackupError('unavailable', `the audit log cannot be read from entry ${first} on`);
-}
-
-/** Returns a function that reads the encoded blocks in chunks. The chunks MUST be read in order. */
-function chunksOf(frames: AsyncIterator<Buffer>): ReadChunk {
-  let rest = Buffer.alloc(0);
-  return async () => {
-    const parts: Buffer[] = [rest];
-    for (let size = rest.length; size < COPY_CHUNK; ) {
-      const { done, value } = await frames.next();
-      if (done) break;
-      parts.push(value);
-      size += value.length;
-    }
-    const bytes = Buffer.concat(parts);
-    rest = bytes.subarray(COPY_CHUNK);
-    return bytes.subarray(0, COPY_CHUNK);
-  };
 }

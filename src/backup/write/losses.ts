@@ -11,6 +11,7 @@
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
+import { decryptRowName } from '../repository/encrypted-records.ts';
 import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered, numberedName, pointName, rangesName } from '../repository/repository.ts';
@@ -102,7 +103,8 @@ export class Losses {
     const lost = await this.#readLost(index);
     const isSuperseded = number < this.#lastSnapshot || (number === this.#lastSnapshot && !isSnapshot);
     if (isSuperseded) return;
-    const copiedAgain = isSnapshot ? [...this.#rows.keys()] : (index?.summary.retried ?? []);
+    const retried = index?.summary.retried?.map((row) => decryptRowName(this.#parts.repository, row)) ?? [];
+    const copiedAgain = isSnapshot ? [...this.#rows.keys()] : retried;
     const ended = copiedAgain.filter((row) => (this.#rows.get(row)?.number ?? Infinity) <= number);
     for (const row of ended) this.#rows.delete(row);
     if (isSnapshot) this.#lastSnapshot = number;
@@ -134,7 +136,7 @@ export class Losses {
     try {
       for await (const [head] of readRecords(this.#parts.repository, index)) {
         if (head[0] !== 'lost') continue;
-        const [, path, row] = head;
+        const [path, row] = [head[1], decryptRowName(this.#parts.repository, head[2])];
         // A loss in the archive of ranges does not name its rows.
         if (path === rangesName(index.name) || (rows.size >= MAX_LISTED && !rows.has(row)))
           hasUnlisted = true;

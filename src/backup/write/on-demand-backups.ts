@@ -12,8 +12,8 @@ import { syncFolder } from '@lockholm/base/files/durable-file';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { assertDefined } from '@lockholm/base/ids';
 import type { Log } from '@lockholm/base/log';
-import type { CallProcess } from '@lockholm/base/processes/call-process';
 import { isRefusedBySandbox } from '@lockholm/base/processes/confined';
+import type { BackupKey } from '@lockholm/keys/seal/state';
 import { liveNodes } from '@lockholm/platform/database/nodes';
 import type { EventParts } from '@lockholm/platform/service/server-event';
 import { commitWithEvent, encodeServerEvent } from '@lockholm/platform/service/server-event';
@@ -26,7 +26,12 @@ import {
   withPoint,
 } from '../record.ts';
 import { backupIdAt } from '../remove.ts';
-import { accessThrough, removeRepository, repositoryProcess } from '../repository/access.ts';
+import {
+  accessThrough,
+  type RepositoryProcess,
+  removeRepository,
+  repositoryProcess,
+} from '../repository/access.ts';
 import { newBackupId } from '../repository/backup-id.ts';
 import { initRepository } from '../repository/folder.ts';
 import { staleClusterText } from '../repository/recovery-point.ts';
@@ -43,7 +48,7 @@ const POLL_MS = 1000;
 interface RunningBackup {
   readonly id: string;
   /** The process that writes the backup's files. */
-  readonly child: CallProcess;
+  readonly child: RepositoryProcess;
   /** Resolves when the backup has ended, whether it has completed or failed. */
   readonly ended: Promise<void>;
 }
@@ -60,6 +65,7 @@ type Outcome =
 /** Starts on-demand backups, tracks the running one, and records the outcome of each. */
 export class OnDemandBackups {
   readonly #source: BackupSource;
+  readonly #key: BackupKey;
   readonly #events: EventParts;
   readonly #log: Log;
   readonly #writer: BackupRecord['writer'];
@@ -70,9 +76,10 @@ export class OnDemandBackups {
   #copiedFiles = 0;
 
   /** `node` is the name of this node, in a high-availability cluster. */
-  constructor(source: BackupSource, events: EventParts, log: Log, node?: string) {
+  constructor(source: BackupSource, key: BackupKey, events: EventParts, log: Log, node?: string) {
     this.#writer = node === undefined ? undefined : { node, host: hostname() };
     this.#source = source;
+    this.#key = key;
     this.#events = events;
     this.#log = log;
   }
@@ -104,7 +111,7 @@ export class OnDemandBackups {
         ...(this.#writer && { writer: this.#writer }),
       };
       await commit(record);
-      const child = repositoryProcess({ path: partialPath(record) });
+      const child = repositoryProcess({ path: partialPath(record), key: this.#key });
       this.#copiedFiles = 0;
       this.#running = { id, child, ended: this.#run(record, child) };
       return record;
@@ -155,7 +162,7 @@ export class OnDemandBackups {
   }
 
   /** Writes a backup, cleans up, and records the outcome. */
-  async #run(record: BackupRecord, child: CallProcess): Promise<void> {
+  async #run(record: BackupRecord, child: RepositoryProcess): Promise<void> {
     const failure = await this.#write(record, child).then(() => undefined, messageOf);
     child.kill();
     await this.#dropCaptures(record.id);
@@ -167,7 +174,7 @@ export class OnDemandBackups {
   }
 
   /** Writes a backup into its temporary folder, stores its losses, and gives the folder its final name. */
-  async #write(record: BackupRecord, child: CallProcess): Promise<void> {
+  async #write(record: BackupRecord, child: RepositoryProcess): Promise<void> {
     const source = this.#source;
     const { id, path } = record;
     await initRepository(partialPath(record), id);

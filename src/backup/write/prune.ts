@@ -9,6 +9,7 @@ import { findAbsentIndexes } from '../copies/walk.ts';
 import { blameFile, changedPoints, FileDamage, ignoreDamage, missingFile } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
+import { decryptRowName } from '../repository/encrypted-records.ts';
 import { isInRanges, listAbandoned } from '../repository/histories.ts';
 import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
@@ -92,7 +93,8 @@ async function readSnapshots(
     const content = await read<ContentSummary>(snapshot.content);
     const ranges = await repository.size(rangesName(snapshot.content)).catch(ignoreDamage);
     const lost = content && content.lost + (snapshot.isVerified === false ? 1 : 0);
-    found.push({ ...content, ...snapshot, lost, size: snapshot.records.size + (ranges ?? 0) });
+    const lostRows = content?.lostRows?.map((row) => decryptRowName(repository, row)) ?? [];
+    found.push({ ...content, ...snapshot, lost, lostRows, size: snapshot.records.size + (ranges ?? 0) });
   }
   return found;
 }

@@ -290,7 +290,7 @@ function pointRecorder(
   state: SessionState,
   sealGeneration: () => number,
 ): (point: RecoveryPoint) => Promise<void> {
-  const provider = bucket && { provider: new URL(bucket.settings.endpoint).host };
+  const provider = bucket && { provider: new URL(bucket.endpoint).host };
   let hasLeftOtherRepositories = false;
   const addToRecord = async (point: RecoveryPoint): Promise<void> => {
     const isVersioned = bucket !== undefined && (await repository.keepsVersions());

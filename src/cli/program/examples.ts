@@ -105,7 +105,7 @@ backup list
 backup verify /mnt/backups/lockholm
 backup hand-over
 # Restore a copy. To replace a lost server, use lockholm init --restore.
-backup restore /mnt/backups/lockholm --data past --at 2026-11-24T15:45:00Z
+backup restore /mnt/backups/lockholm --data past --seal /mnt/seal/seal --at 2026-11-24T15:45:00Z
 backup promote
 backup carry-over /mnt/backups/lockholm /mnt/backups/second
 backup mark-lost vol-0123456789abcdef0

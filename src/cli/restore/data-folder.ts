@@ -10,7 +10,6 @@ import {
   type RepositoryCipher,
 } from '@lockholm/backup/repositories';
 import type { RestoreOptions, RestoreResult } from '@lockholm/backup/restore';
-import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
 import { checkStoreHosts, type StoreHostSettings } from '@lockholm/operator/unlisted-hosts';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { connectToStore } from '@lockholm/platform/database/postgres/connect';
@@ -29,8 +28,7 @@ export interface RestoreSource {
   openCipher(): Promise<RepositoryCipher>;
   /** Returns the path of the seal, or undefined if the seal is on a key host. */
   findSeal(): string | undefined;
-  /** Rejects if the seal cannot decrypt the recovery point. */
-  readonly checkSeal: (point: SealedRecoveryPoint) => Promise<void>;
+  readonly openSeal: NonNullable<RestoreOptions['openSeal']>;
 }
 
 /** The time to restore to, and the folders, database and bucket that receive the data. */
@@ -73,9 +71,8 @@ export async function restoreDataFolder(
     keepsRetention: true,
     tables: allTables,
     database: postgres?.database,
-    // Check the seal only for a repository in a folder. An encrypted repository opens only with the right
-    // seal.
-    ...(encrypted === undefined && { checkSeal: source.checkSeal }),
+    // A bucket has its cipher already, and opens only with the right seal.
+    ...(encrypted === undefined && { openSeal: source.openSeal }),
     progress: listener.progress,
     chosen: listener.chosen,
     onOutage: announceOutage,

@@ -21,7 +21,7 @@ import {
 import { explainFullDisk, type PendingRestore, restoreBackup } from '@lockholm/backup/restore';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { printable } from '@lockholm/base/text/printable';
-import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '@lockholm/keys/seal/state';
+import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '@lockholm/keys/seal/state';
 import { allTables } from '@lockholm/operator/subsystems';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { contentBucketOf } from '@lockholm/s3';
@@ -98,15 +98,18 @@ export interface RestoreOptions {
 export interface SealCheck {
   /** Opens an encrypted repository: a bucket, or a copy of a bucket. Only the right seal can decrypt it. */
   openEncrypted(store: ObjectStore): Promise<WritableRepository>;
-  /** Checks the seal against a recovery point of a repository in a folder. */
-  checkPoint(point: SealedRecoveryPoint): Promise<void>;
+  /** Checks the seal against a recovery point in a folder, and returns its backup key if it was unsealed. */
+  checkPoint(point: SealedRecoveryPoint): Promise<BackupKey | undefined>;
 }
 
 /** Returns a SealCheck for the seal or the key host that the settings name. */
 export const checkOfSeal = (settings: Settings, findShares: FindShares): SealCheck => ({
   openEncrypted: async (store) =>
     bucketRepository(store, new RepositoryCipher(await fetchBackupKey(settings, findShares))),
-  checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
+  async checkPoint(point) {
+    const outcome = await checkSealOpens(settings, point, findShares);
+    return typeof outcome === 'string' ? undefined : outcome;
+  },
 });
 
 /**
@@ -279,7 +282,7 @@ export async function restoreData(
     needsNewest: at === undefined,
     needsLaterSettings: true,
     // A repository in a bucket is encrypted, so opening it has already checked the seal.
-    ...(!isEncrypted && { checkSeal: seal.checkPoint }),
+    ...(!isEncrypted && { openSeal: seal.checkPoint }),
     progress: (bytes: number) => line.show(`${readableSize(bytes)} read`),
   };
   const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () => restoreBackup(options))

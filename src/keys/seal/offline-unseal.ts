@@ -39,7 +39,13 @@ export async function requireOpenSeal(
   data?: string,
 ): Promise<ServerSeal> {
   const seal = await tryUnseal(settings, findShares, data);
-  if (seal.isOpen) return seal;
+  requireUnsealed(settings, seal, need);
+  return seal;
+}
+
+/** Throws SealError, which says what each slot lacks, if the seal is still sealed. */
+export function requireUnsealed(settings: SealFileSettings, seal: ServerSeal, need: string): void {
+  if (seal.isOpen) return;
   const slots = seal.describe().Slots.map((slot) => {
     const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;
     return `\n  ${slotDescription(slot)}: ${problem}`;

@@ -4,30 +4,49 @@
  */
 
 import { existsSync } from 'node:fs';
+import { assertDefined } from '@lockholm/base/ids';
 import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
-import { type FindShares, tryUnseal } from './offline-unseal.ts';
+import { type FindShares, requireUnsealed, tryUnseal } from './offline-unseal.ts';
 import type { SealFileSettings } from './program.ts';
 import type { ServerSeal } from './server-seal.ts';
-import type { SealedRecoveryPoint } from './state.ts';
+import type { BackupKey, SealedRecoveryPoint } from './state.ts';
 import { retiredPath } from './state.ts';
+
+/** Says why a command needs the seal, at the start of an error message. */
+export const BACKUP_IS_ENCRYPTED = 'The backup is encrypted';
+
+/** The result of `requireSealOpens`. */
+export type SealOutcome = BackupKey | 'absent' | 'closed';
 
 /**
  * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no
  * seal, share holders or hardware, so the check is not always conclusive.
- * @returns `opens` if the seal decrypts the point, `absent` if there is no seal file yet, and `closed` if the
- *   seal could not be unsealed and only its generation (a number that each rotation raises) was compared.
+ * @returns The seal's backup key if the seal decrypts the point. Only for a point that is not encrypted, it
+ *   can also be `absent` if there is no seal file yet, or `closed` if the seal could not be unsealed and only
+ *   its generation (a number that each rotation raises) was compared.
  */
 export async function requireSealOpens(
   settings: SealFileSettings,
   point: SealedRecoveryPoint,
   findShares: FindShares,
-): Promise<'opens' | 'absent' | 'closed'> {
-  if (!existsSync(settings.seal)) return 'absent';
+): Promise<SealOutcome> {
+  if (!existsSync(settings.seal)) {
+    if (!point.isEncrypted) return 'absent';
+    throw new SealError(
+      'refused',
+      `${BACKUP_IS_ENCRYPTED}, and there is no seal at ${settings.seal}. Name generation ${point.generation} of the seal of its server with --seal. Nothing was restored.`,
+    );
+  }
   const seal = await tryUnseal(settings, findShares);
   await requireOpensPoint(settings, seal, point);
-  return seal.isOpen ? 'opens' : 'closed';
+  if (point.isEncrypted) requireUnsealed(settings, seal, BACKUP_IS_ENCRYPTED);
+  return seal.isOpen ? backupKeyIn(seal) : 'closed';
 }
+
+/** Returns the backup key of a seal that is unsealed. */
+export const backupKeyIn = async (seal: ServerSeal): Promise<BackupKey> =>
+  assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
 
 /** Like `requireSealOpens`, for a seal that is loaded already. */
 export async function requireOpensPoint(

@@ -121,10 +121,7 @@ export type SealRequest =
 /** The most HSM families that a rotation keeps. Each adds about 100 bytes to the seal. */
 export const MAX_FAMILIES = 10_000;
 
-/**
- * The key that encrypts a backup repository in a bucket, in base64, and the generation of the seal that it is
- * derived from.
- */
+/** The key that encrypts backups, in base64, and the generation of the seal that it is derived from. */
 export interface BackupKey {
   readonly generation: number;
   readonly key: string;
@@ -217,6 +214,8 @@ export interface SealedRecoveryPoint {
    * The server's internal keys, encrypted under the root key (docs/internals/formats/keys.md#domain-state).
    */
   readonly domainState: Uint8Array;
+  /** Whether the rows are encrypted, so that the restore itself needs the seal. */
+  readonly isEncrypted?: boolean;
 }
 
 /** Returns the path at which a rotation keeps the seal of an earlier generation. */

@@ -100,7 +100,7 @@ export async function restoreCopy(
       client && bucketRepository(client, new RepositoryCipher(await backupKeyOfBackend(keys.backend))),
     data,
     waitsForContent: true,
-    checkSeal: (point) => keys.requireOpens(point),
+    openSeal: (point) => keys.requireOpens(point).then(() => backupKeyOfBackend(keys.backend)),
     progress(bytes) {
       signal.throwIfAborted();
       requireSpace(scratch, 0);

@@ -6,7 +6,12 @@
 
 import { assertDefined } from '@lockholm/base/ids';
 import { type FindShares, requireOpenSeal } from '@lockholm/keys/seal/offline-unseal';
-import { requireOpensPoint, requireSealOpens } from '@lockholm/keys/seal/restore-check';
+import {
+  BACKUP_IS_ENCRYPTED,
+  requireOpensPoint,
+  requireSealOpens,
+  type SealOutcome,
+} from '@lockholm/keys/seal/restore-check';
 import { ServerSeal } from '@lockholm/keys/seal/server-seal';
 import type { BackupKey, SealedRecoveryPoint, SealState } from '@lockholm/keys/seal/state';
 import type { Settings } from '@lockholm/settings/settings';
@@ -78,29 +83,30 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedRecoveryPoi
   );
 }
 
-/** Returns the key that encrypts a backup repository in a bucket. */
+/** Returns the key that encrypts backups. */
 export const backupKeyOfBackend = async (backend: KeyBackend): Promise<BackupKey> =>
   assertDefined((await backend.call({ call: 'backup-key' })).BackupKey, 'backup key');
 
 /** Like `backupKeyOfBackend`, for the seal of the settings. Rejects if it cannot be unsealed. */
 export async function fetchBackupKey(settings: Settings, findShares: FindShares): Promise<BackupKey> {
-  using keys = await openCommandKeys(settings, findShares, 'A backup in a bucket is encrypted');
+  using keys = await openCommandKeys(settings, findShares, BACKUP_IS_ENCRYPTED);
   return await backupKeyOfBackend(keys.backend);
 }
 
 /**
- * Checks before a restore that the seal can decrypt the recovery point. A local seal may also be `absent` or
- * `closed`. A key host must be available, because nothing else can be checked about it.
+ * Checks before a restore that the seal can decrypt the recovery point, and returns its backup key. A local
+ * seal may also be `absent` or `closed`. A key host must be available, because nothing else can be checked
+ * about it.
  */
 export async function checkSealOpens(
   settings: Settings,
   point: SealedRecoveryPoint,
   findShares: FindShares,
-): Promise<'opens' | 'absent' | 'closed'> {
+): Promise<SealOutcome> {
   if (settings.keyHost === null) return requireSealOpens(settings, point, findShares);
   using keys = await useKeyHost(settings);
   await keys.requireOpens(point);
-  return 'opens';
+  return await backupKeyOfBackend(keys.backend);
 }
 
 /** Describes the seal of the settings, without unsealing it. Rejects with advice for the operator. */

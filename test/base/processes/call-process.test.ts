@@ -5,10 +5,11 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { test } from 'node:test';
 import { repositoryProcess } from '../../../src/backup/repository/access.ts';
+import { BACKUP_KEY } from '../../backup/in-memory.ts';
 import { temporaryFolder } from '../../platform/audit/sample.ts';
 
 test('a process is not silent while it loads its program, unless that takes very long', async (t) => {
-  const child = repositoryProcess({ path: await temporaryFolder(t) });
+  const child = repositoryProcess({ path: await temporaryFolder(t), key: BACKUP_KEY });
   t.after(() => child.kill());
   let now = 0;
   t.mock.method(performance, 'now', () => now);
@@ -33,7 +34,7 @@ test('the backup process opens no debugger when it is sent SIGUSR1', {
   };
   subscribe('child_process', onSpawn);
   t.after(() => unsubscribe('child_process', onSpawn));
-  const child = repositoryProcess({ path: await temporaryFolder(t) });
+  const child = repositoryProcess({ path: await temporaryFolder(t), key: BACKUP_KEY });
   t.after(() => child.kill());
   await child.call('list', ['points']).catch(() => undefined);
   const caught = /SigCgt:\s*([0-9a-f]+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];

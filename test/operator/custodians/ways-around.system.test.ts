@@ -131,7 +131,7 @@ test('a restore keeps the rules, and voids earlier requests and announcements', 
   const spentLater = await request('account', 'create-access-key', AccountId, '--data', data);
   await runFile(data, spentLater);
   const copy = at('restored');
-  await succeed('backup', 'restore', at('snapshot'), '--data', copy);
+  await succeed('backup', 'restore', at('snapshot'), '--seal', join(data, 'seal'), '--data', copy);
   await succeed('backup', 'init', at('repository'));
   const restored = await startServer({
     data: copy,

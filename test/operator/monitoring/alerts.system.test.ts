@@ -338,7 +338,7 @@ test('a missing repository, and a restored server that is not promoted, fire the
   await first.stop();
 
   const seal = `--seal=${first.data}/seal`;
-  const restored = await lockholm(['backup', 'restore', repository, `--data=${data}`]);
+  const restored = await lockholm(['backup', 'restore', repository, seal, `--data=${data}`]);
   assert.equal(restored.code, 0, restored.stderr);
   const second = await startServer({ data, args: [`--admin-listen=${admin}`, seal] });
   t.after(() => second.stop());

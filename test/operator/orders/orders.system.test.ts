@@ -302,7 +302,7 @@ test('a restore does not run an approved order again, and the tenant learns what
   const copy = at('copy');
   for (const args of [
     ['create', at('snapshot'), '--data', data],
-    ['restore', at('snapshot'), '--data', copy],
+    ['restore', at('snapshot'), '--seal', join(data, 'seal'), '--data', copy],
     ['init', at('repository')],
   ])
     assert.equal((await lockholm(['backup', ...args])).stderr.match(/^lockholm:.*/m), null);

@@ -140,7 +140,10 @@ test('a repair loses only the damaged entries and hides none, and the server, it
   await verifyAsTenant(0, '--accept-loss');
   await server.stop();
 
-  await output(0, lockholm(['backup', 'restore', repository, '--data', path('restored')]));
+  await output(
+    0,
+    lockholm(['backup', 'restore', repository, '--seal', path('seal'), '--data', path('restored')]),
+  );
   const kept = (entries: typeof before) =>
     entries.filter(({ index }) => index < repaired.length && !lost.includes(index));
   assert.deepEqual(kept(await entriesOf('restored')), kept(repaired));

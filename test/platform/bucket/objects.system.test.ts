@@ -256,8 +256,26 @@ test('the start refuses a prefix of another server, wrong access, and a change o
   await refused('other', flagsOf({ ...store.newPrefix(), credentials: wrong }), /SignatureDoesNotMatch/);
 
   const restored = join(cwd, 'restored-data');
-  assert.equal((await lockholm(['backup', 'restore', repository, '--data', restored, ...flags])).code, 1);
-  assert.equal((await lockholm(['backup', 'restore', repository, '--data', restored])).code, 0);
+  assert.equal(
+    (
+      await lockholm([
+        'backup',
+        'restore',
+        repository,
+        '--seal',
+        join(data, 'seal'),
+        '--data',
+        restored,
+        ...flags,
+      ])
+    ).code,
+    1,
+  );
+  assert.equal(
+    (await lockholm(['backup', 'restore', repository, '--seal', join(data, 'seal'), '--data', restored]))
+      .code,
+    0,
+  );
   await refused('restored-data', [...flags, '--seal', join(data, 'seal')], /are in its data folder/);
 
   await server.stop();
@@ -338,15 +356,15 @@ test('the page’s server moves objects to a folder and back, and those of packs
     mkdir snapshots; export LOCKHOLM_ON_DEMAND_BACKUPS=$PWD/snapshots
     ${sectionBlocks('docs/deployment/external-object-storage.md', 'Store objects in a bucket').join('\n').replace('lockholm serve', 'serve')}
     lockholm admin wait --data first; fill first
-    lockholm backup create snapshots/1 --data first; lockholm backup restore snapshots/1 --data second
+    lockholm backup create snapshots/1 --data first; lockholm backup restore snapshots/1 --seal first/seal --data second
     cp -p first/seal second/seal
     serve --data second; lockholm admin wait --data second; lockholm admin scrub --data second
     lockholm backup promote --data second; lockholm account resume $ACCOUNT --yes --data second; fill second
     OBJECTS="--objects s3://$BUCKET/third --objects-endpoint $STORE_ENDPOINT --objects-credentials store-credentials"
-    lockholm backup create snapshots/2 --data second; lockholm backup restore snapshots/2 --data third $OBJECTS
+    lockholm backup create snapshots/2 --data second; lockholm backup restore snapshots/2 --seal second/seal --data third $OBJECTS
     cp -p second/seal third/seal
     serve --data third $OBJECTS; lockholm admin wait --data third; lockholm admin scrub --data third`;
-  const back = `lockholm backup create snapshots/3 --data third; lockholm backup restore snapshots/3 --data fourth
+  const back = `lockholm backup create snapshots/3 --data third; lockholm backup restore snapshots/3 --seal third/seal --data fourth
     serve --data fourth --seal third/seal; lockholm admin wait --data fourth; lockholm admin scrub --data fourth
     lockholm custody report s3://moved --data fourth`;
   const env = {

@@ -43,7 +43,7 @@ test('a restore gets its backup key from the key host, and is refused a point of
       noShares,
     );
   };
-  assert.equal(await check(own), 'opens');
+  assert.deepEqual(await check(own), { generation: 1, key: backupKeyOf(own) });
   await assert.rejects(check(newSealKeys()), {
     code: 'refused',
     message: /of generation 1, cannot decrypt the recovery point of 1970.* with generation 3 /,

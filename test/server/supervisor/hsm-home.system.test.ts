@@ -73,7 +73,7 @@ test('a restore takes the HSM from the backup, and the custody report names the 
   assert.doesNotMatch(await run('custody', 'report'), /a restore replaced/);
   assert.equal(await server.stop(), 0);
   renameSync(path('data'), path('lost'));
-  await run('backup', 'restore', path('backup'));
+  await run('backup', 'restore', path('backup'), '--seal', path('seal/seal'));
   copyFileSync(path('lost/credentials'), path('data/credentials'));
   const restored = await resume(() => run('backup', 'promote', '--up-to-date'));
   assert.notEqual(restored, hsm);

@@ -104,7 +104,17 @@ test('a database is restored, and one that was put back is in recovery mode unti
   assert.match(await run('--keep', past), /later changes are lost.*The recovery is complete/s);
   assert.notDeepEqual(await logId(), before);
 
-  const back = await lockholm(['backup', 'restore', repository, '--store', '', '--data', join(cwd, 'back')]);
+  const back = await lockholm([
+    'backup',
+    'restore',
+    repository,
+    '--store',
+    '',
+    '--seal',
+    seal,
+    '--data',
+    join(cwd, 'back'),
+  ]);
   assert.match(back.stdout, /lockholm serve --data \S+ --store '' --backup/, back.stderr);
 });
 

@@ -182,7 +182,10 @@ test('it decrypts objects and ciphertexts from before and after a rotation of th
 test('the first seal opens only the backup from before the rotation', () => {
   const seal = 'safe/seal';
   assertDecrypted(runExample(ciphertext('old.bin'), { backup: 'before-rotation', seal }), secret);
-  assertRefused(runExample(ciphertext('old.bin'), { seal }), /domain state .* failed authentication/);
+  assertRefused(
+    runExample(ciphertext('old.bin'), { seal }),
+    /is this the right seal\?\) failed authentication/,
+  );
 });
 
 test('it reports what it cannot read, and overwrites no file', () => {
@@ -214,7 +217,12 @@ test('it detects changed content, and leaves no partial plaintext', () => {
 test('it detects a changed snapshot, even if the attacker has recomputed its hashes', () => {
   const name = `snapshots/${readdirSync(at('backup/snapshots')).sort().at(-1)}`;
   const paths = [`backup/${name}`];
-  using _renamed = tamper(paths, (bytes) => flip(bytes.indexOf('"papers/old/small"') + 1)(bytes));
+  // The version of this row is not encrypted, so only the archive's hash and MAC protect it.
+  const head = '["row","domain","state",';
+  using _changed = tamper(paths, (bytes) => {
+    const version = bytes.indexOf(head) + head.length;
+    bytes.write(bytes.toString('latin1', version, version + 1) === '9' ? '8' : '9', version);
+  });
   assertRefused(runExample(['list']), /snapshots\S+ is damaged/);
 
   using _rehashed = tamper(paths, (bytes) => {

@@ -1,11 +1,12 @@
 /**
  * The options that the `backup` commands share for accessing a repository in an S3 bucket and for naming the
- * seal, with the functions that open the repository. A repository in a bucket is encrypted with a key that is
- * derived from the server's root key, so decrypting it requires the seal.
+ * seal, with the functions that open the repository. A backup is encrypted with a key that is derived from
+ * the server's root key, so decrypting it requires the seal.
  */
 
 import { type ObjectStore, openCopyOfBucket, RepositoryCipher } from '@lockholm/backup/repositories';
 import type { Proxies } from '@lockholm/base/net/proxy';
+import type { SealOutcome } from '@lockholm/keys/seal/restore-check';
 import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '@lockholm/keys/seal/state';
 import { BucketClient } from '@lockholm/platform/bucket/client';
 import { type BucketSettings, isBucketUrl } from '@lockholm/platform/bucket/settings';
@@ -25,21 +26,14 @@ export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
   hasKeyHost(flags: Flags): boolean;
-  /**
-   * Checks that the seal can decrypt a recovery point. Returns `absent` if there is no seal, and `closed` if
-   * the seal could not be unsealed for the check.
-   */
-  requireSealOpens(
-    flags: Flags,
-    point: SealedRecoveryPoint,
-    findShares: FindShares,
-  ): Promise<'opens' | 'absent' | 'closed'>;
+  /** Checks that the seal can decrypt a recovery point, and returns its backup key if it was unsealed. */
+  requireSealOpens(flags: Flags, point: SealedRecoveryPoint, findShares: FindShares): Promise<SealOutcome>;
   /** Returns the database's settings, with all others that a server would start with. */
   readonly store: (flags: Flags) => Settings;
   bucket(flags: Flags, url: string): BucketSettings;
   /** Returns the configured proxies, or else those of the environment. */
   proxies(flags: Flags): Proxies;
-  /** Returns the key that encrypts a repository in a bucket. */
+  /** Returns the key that encrypts backups. */
   key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
 }
 
@@ -130,10 +124,7 @@ export const givenShares =
     return shares;
   };
 
-/**
- * Returns the cipher for a repository in a bucket. Its key is derived from the root key, on this machine or
- * on the key host.
- */
+/** Returns the cipher of backups. Its key is derived from the root key, here or on the key host. */
 export async function openCipher(
   command: CommandUnknownOpts,
   settings: BackupSettings,
@@ -142,16 +133,18 @@ export async function openCipher(
 }
 
 /**
- * Rejects if the seal cannot decrypt the recovery point. Prints a warning if the seal could not be unsealed
- * for a full check.
+ * Implements `RestoreOptions.openSeal`. Prints a warning if a backup that is not encrypted is restored with a
+ * seal that could not be unsealed for a full check.
  */
-export async function checkSeal(
+export async function openSeal(
   command: CommandUnknownOpts,
   settings: BackupSettings,
   point: SealedRecoveryPoint,
-): Promise<void> {
-  if ((await settings.requireSealOpens(settingFlags(command), point, givenShares(command))) === 'closed')
+): Promise<BackupKey | undefined> {
+  const outcome = await settings.requireSealOpens(settingFlags(command), point, givenShares(command));
+  if (outcome === 'closed')
     printNotice(
       'No slot opened the seal, so only its generation was checked. For a full check, give --share, --seal-command or --seal-pkcs11.',
     );
+  return typeof outcome === 'string' ? undefined : outcome;
 }

@@ -34,9 +34,9 @@ import {
   addBucketOptions,
   addSealOptions,
   type BackupSettings,
-  checkSeal,
   openCipher,
   openEncrypted,
+  openSeal,
   repeatedFlags,
   settingFlags,
 } from './bucket.ts';
@@ -92,7 +92,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       openCipher: () => openCipher(self, settings),
       findSeal: () =>
         settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self)),
-      checkSeal: (point) => checkSeal(self, settings, point),
+      openSeal: (point) => openSeal(self, settings, point),
     };
     const target = { at, data, store, storePasswordFile, objectBucket, volumeData };
     // This module is imported late because it loads the services, which other commands do not need.

@@ -41,21 +41,23 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nA backup in a bucket is encrypted. Without --seal, or --machines with a key host, damaged objects are detected, but missing ones are not.\n' +
+      '\nWithout --seal, or --machines with a key host, the objects that a backup lacks are not named. In a bucket, damaged files are then detected, but missing ones are not.\n' +
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
     .action(async (folder, { json, seal, machines }, self) => {
       const line = progressLine();
       const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
       const client = await openEncrypted(folder, self, settings);
-      if (client && seal === undefined && machines === undefined)
+      const hasSeal = seal !== undefined || machines !== undefined;
+      if (client && !hasSeal)
         return showCiphertext(
           folder,
           await verifyWithoutSeal(client, progress).finally(() => line.end()),
           json,
         );
-      const bucket = client && { client, cipher: await openCipher(self, settings) };
-      const result = await verifyBackup(bucket ?? folder, progress).finally(() => line.end());
+      const cipher = hasSeal ? await openCipher(self, settings) : undefined;
+      const bucket = client && cipher && { client, cipher };
+      const result = await verifyBackup(bucket ?? folder, progress, cipher).finally(() => line.end());
       const oldest = await findOldestData(folder, bucket);
       showVerified(folder, { ...result, oldest, isAuthenticated: bucket !== undefined }, json);
     });

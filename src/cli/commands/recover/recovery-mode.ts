@@ -19,7 +19,7 @@ import {
   recoveringPath,
   restoreCommand,
 } from '@lockholm/backup/inspect';
-import { bucketRepository } from '@lockholm/backup/repositories';
+import { bucketRepository, folderRepository } from '@lockholm/backup/repositories';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { randomUUID } from '@lockholm/base/crypto/random';
 import {
@@ -168,8 +168,11 @@ async function restoreBeside(
   if (isReplacing(data)) return;
   if (existsSync(replacedPath(data)))
     throw new Failure(`${replacedPath(data)} is left from an earlier recovery. Erase it, or move it away.`);
-  const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
-  const repository = client && bucketRepository(client, await openCipher(command, settings));
+  // Unseal before acting as the folder's owner, because only root may be able to read the seal or the shares.
+  const cipher = await openCipher(command, settings);
+  const repository = isBucketUrl(backup)
+    ? bucketRepository(openClient(backup, command, settings), cipher)
+    : { ...folderRepository(backup), cipher };
   // Import these modules late, because they load the services, which other commands do not need.
   const { restoreBackup } = await import('@lockholm/backup/restore');
   const { allTables: tables } = await import('@lockholm/operator/subsystems');

@@ -44,6 +44,7 @@ import {
   renewSealCommand,
   whyNotCompared,
 } from '../recovery-copies.ts';
+import { oldBackups } from './old-backups.ts';
 
 /** The longest acceptable time since the last restore drill. */
 const DRILL_DAYS = 90;
@@ -313,6 +314,7 @@ export const dataChecks = {
   'seal-copy': sealCopy,
   recovery: recoveryCopies,
   backup,
+  'old-backups': oldBackups,
   'off-site-backup': offSiteBackup,
   'hsm-backup': hsmBackup,
   drill,

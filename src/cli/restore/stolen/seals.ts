@@ -8,7 +8,7 @@ import { BackupError } from '@lockholm/backup/errors';
 import { planRestore } from '@lockholm/backup/restore';
 import { SealError } from '@lockholm/keys/seal/file/error';
 import { tryUnseal } from '@lockholm/keys/seal/offline-unseal';
-import { requireOpensPoint } from '@lockholm/keys/seal/restore-check';
+import { backupKeyIn, requireOpensPoint } from '@lockholm/keys/seal/restore-check';
 import { ServerSeal } from '@lockholm/keys/seal/server-seal';
 import type { SealState } from '@lockholm/keys/seal/state';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
@@ -93,12 +93,13 @@ export function selectSeal(
         const seal = await tryUnseal(settings, findShares);
         if (!seal.isOpen) closed.push(name);
         else if (await requireOpensPoint(settings, seal, point).then(() => true, ignoreRefusal))
-          return select(name);
+          return select(name).then(() => backupKeyIn(seal));
       }
       // A seal that cannot be unsealed, for lack of its shares or its hardware, is accepted if it is the only
-      // such seal of the right generation.
+      // such seal of the right generation, and the recovery point is not encrypted.
       const [first, ...others] = closed;
-      if (first !== undefined && others.length === 0) return select(first);
+      if (first !== undefined && others.length === 0 && !point.isEncrypted)
+        return select(first).then(() => undefined);
       throw new Failure(
         first === undefined
           ? `No seal in ${recovery} opens the backup, which needs generation ${point.generation}. ` +

@@ -74,9 +74,9 @@ type Entry =
   | { readonly harmless: string };
 
 const noContent = { harmless: 'It opens headers, metadata and lists of parts, but no content.' };
-const bucketLayer = {
+const backupLayer = {
   harmless:
-    'It opens what a backup in a folder stores unencrypted. The server’s user counts as reading that anyway.',
+    'It opens a backup’s rows and audit log, which the data folder stores unencrypted. The server’s user counts as reading that anyway.',
 };
 const tlsAuthority = {
   harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.',
@@ -123,10 +123,10 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
 /** The classification of every derived key, by the purpose for which it is derived. */
 export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   admission: { harmless: 'It works once, and its file is on a host that has the key that it fetches.' },
-  'backup-file': bucketLayer,
-  'backup-key': bucketLayer,
-  'backup-name': bucketLayer,
-  'backup-name-iv': bucketLayer,
+  'backup-file': backupLayer,
+  'backup-key': backupLayer,
+  'backup-name': backupLayer,
+  'backup-name-iv': backupLayer,
   'domain-state': 'seal',
   'hsm-backup': 'hsm-storage-key',
   'hsm-code-proof': 'hsm-unlock-code',

@@ -1,7 +1,6 @@
 /**
- * Derives, from the root key, the key that encrypts a backup repository in a bucket
- * (docs/internals/formats/backups.md#a-repository-in-a-bucket). The backup key cannot decrypt stored key
- * material.
+ * Derives, from the root key, the key that encrypts backups (docs/internals/formats/backups.md#encryption).
+ * The backup key cannot decrypt stored key material.
  */
 import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import type { SealKeys } from './document.ts';

@@ -28,18 +28,22 @@ export interface LogFrame extends JournalBlock {
 export interface LogFile {
   readonly first: number;
   readonly end: number;
+  /** The hash of the frames. */
   readonly sha256: string;
+  /** The id of the backup key that encrypts the file, in hexadecimal. Absent if it is not encrypted. */
+  readonly keyId?: string | undefined;
 }
 
 const digits = (index: number): string => String(index).padStart(12, '0');
 
-export const logFilePath = ({ first, end, sha256 }: LogFile): string =>
-  `${JOURNAL_FOLDER}/${digits(first)}-${digits(end)}-${sha256}`;
+export const logFilePath = ({ first, end, sha256, keyId }: LogFile): string =>
+  `${JOURNAL_FOLDER}/${digits(first)}-${digits(end)}-${sha256}${keyId === undefined ? '' : `-${keyId}`}`;
 
 /** Returns undefined unless the path is that of a log file. */
 export function parseLogFilePath(path: string): LogFile | undefined {
-  const [, first, end, sha256] = /^journal\/(\d{12})-(\d{12})-([0-9a-f]{64})$/.exec(path) ?? [];
-  return sha256 === undefined ? undefined : { first: Number(first), end: Number(end), sha256 };
+  const [, first, end, sha256, keyId] =
+    /^journal\/(\d{12})-(\d{12})-([0-9a-f]{64})(?:-([0-9a-f]{12}))?$/.exec(path) ?? [];
+  return sha256 === undefined ? undefined : { first: Number(first), end: Number(end), sha256, keyId };
 }
 
 export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame): Buffer {

@@ -1,4 +1,5 @@
 /** A rekey and a migration's copier meet a repository whose disk is half full. */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +8,7 @@ import { initRepository } from '../../../../src/backup/repository/folder.ts';
 import { restoreBackup } from '../../../../src/backup/restore/restore.ts';
 import type { Status } from '../../../../src/operator/operations/get-status.ts';
 import { allTables } from '../../../../src/operator/subsystems.ts';
-import { startSite } from '../../../backup/site.ts';
+import { backupKeyAt, startSite } from '../../../backup/site.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../../../support/environment.ts';
@@ -25,7 +26,9 @@ let restores = 0;
 /** Returns the number of objects whose content the newest point lacks. */
 async function countLacking(): Promise<number> {
   await site.saved();
-  return (await restoreBackup({ backup, data: site.path(`${++restores}`), tables: allTables })).losses.length;
+  const openSeal = async () => backupKeyAt(site.path('seal'));
+  return (await restoreBackup({ backup, openSeal, data: site.path(`${++restores}`), tables: allTables }))
+    .losses.length;
 }
 
 /** Starts a rekey, and resolves when it has paused or ended. */

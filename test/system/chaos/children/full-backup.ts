@@ -1,11 +1,12 @@
 /** One account fills a small repository with a periodic dump, and then another program fills the rest. */
+
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { initRepository } from '../../../../src/backup/repository/folder.ts';
 import { restoreBackup } from '../../../../src/backup/restore/restore.ts';
 import { allTables } from '../../../../src/operator/subsystems.ts';
-import { startSite } from '../../../backup/site.ts';
+import { backupKeyAt, startSite } from '../../../backup/site.ts';
 import { succeeded } from '../../../support/any-service.ts';
 
 const disk = process.argv[2] ?? assert.fail();
@@ -13,8 +14,9 @@ const backup = join(disk, 'repo');
 await initRepository(backup, 'small');
 await using site = await startSite([], undefined, backup);
 const lacking = async () => (await site.status()).NotBackedUp.filter((each) => each.includes('no space'));
+const openSeal = async () => backupKeyAt(site.path('seal'));
 const restore = async (name: string) =>
-  (await restoreBackup({ backup, data: site.path(name), tables: allTables })).losses;
+  (await restoreBackup({ backup, openSeal, data: site.path(name), tables: allTables })).losses;
 
 for (let dump = 0; dump < 16; dump++) {
   succeeded(await site.s3('PUT', '/files/dump', { body: 'x'.repeat(2 ** 21) }));
