@@ -351,6 +351,16 @@ groups:
             start.
           description: Do not restart the server or its key host. Mount the disk of the seal, or put back the current copy from
             the recovery folder.
+      - alert: LockholmSealNotSaved
+        expr: lockholm_problem{kind="SealNotSaved"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The seal has changed, and the new seal is not known to be saved. If its machine is lost, the backup may be
+            unreadable.
+          description: On the machine that has the seal, connect the recovery folder, and run `lockholm seal save`. After a
+            rotation, the backup is not pruned until then.
       - alert: LockholmAuditLogAltered
         expr: lockholm_problem{kind="AuditLogTruncated"} == 1
         for: 0m
