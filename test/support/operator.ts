@@ -117,6 +117,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       certificates: () => [],
       measureDisks: () => [],
       diskProblem: () => undefined,
+      findLastDrill: async () => undefined,
       throttling: () => undefined,
     },
     engines: () => watch.states(),

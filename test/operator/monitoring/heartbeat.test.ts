@@ -6,7 +6,7 @@ import { JsonLog } from '../../../src/base/log.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { findHostProblems } from '../../../src/cli/enrollment/host-heartbeat.ts';
 import { Heartbeat, type HeartbeatParts } from '../../../src/operator/monitoring/heartbeat.ts';
-import type { Problem } from '../../../src/operator/monitoring/monitor.ts';
+import type { Problem } from '../../../src/platform/service/problems.ts';
 import { createHeartbeat } from '../../../src/server/api-process/heartbeat.ts';
 import { placeNodes } from '../../../src/server/supervisor/local-nodes.ts';
 import { loadSettings, SettingsError } from '../../../src/settings/settings.ts';

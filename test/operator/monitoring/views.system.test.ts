@@ -16,7 +16,7 @@ after(() => site[Symbol.asyncDispose]());
 const { call, path } = site;
 const { data, endpoint } = site.server();
 
-type Credentials = ReturnType<typeof credentialsIn>;
+type Credentials = Record<'accessKeyId' | 'secretAccessKey', string>;
 
 const list = async (credentials?: Credentials): Promise<ListProblemsResponse> =>
   JSON.parse(succeeded(await call('lockholm:ListProblems', {}, credentials && { credentials })));
