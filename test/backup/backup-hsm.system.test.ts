@@ -228,7 +228,7 @@ test('a damaged cluster backup does not affect other keys', async () => {
   const older = await lockholm(['backup', 'create', path('older'), '--data', server.data]);
   assert.equal(older.code, 3);
   assert.match(older.stderr, /has lost some content/);
-  const verified = await lockholm(['backup', 'verify', path('older')]);
+  const verified = await lockholm(['backup', 'verify', path('older'), '--seal', path('data/seal')]);
   const restored = await lockholm([
     'backup',
     'restore',
