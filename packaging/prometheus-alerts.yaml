@@ -21,9 +21,8 @@ groups:
           description: Look for `child-restart` in the server log. `SIGKILL` there means that the process hung or ran out of memory.
       - alert: LockholmServerErrors
         expr: sum by (job, instance) (rate(lockholm_call_errors_total{fault="server"}[5m])) / sum by (job, instance)
-          (rate(lockholm_call_duration_seconds_count[5m])) > 0.01 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|ObjectBucketFailing|VolumesFailing"}
-          == 1
+          (rate(lockholm_call_duration_seconds_count[5m])) > 0.01 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|ObjectBucketFailing|VolumesFailing"}
         for: 5m
         labels:
           severity: critical
@@ -40,9 +39,8 @@ groups:
           summary: More accounts have a key at risk than an hour ago, when `LockholmKeyAtRisk` already applied.
           description: "`lockholm status` names the keys. Respond as for `LockholmKeyAtRisk`."
       - alert: LockholmStarting
-        expr: lockholm_problem{kind="Starting"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
-          == 1
+        expr: lockholm_problem{kind="Starting"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
         for: 10m
         labels:
           severity: critical
@@ -51,8 +49,8 @@ groups:
           description: The server log shows what it is waiting for, such as the database. A large init file can also delay the
             start.
       - alert: LockholmDatabaseUnavailable
-        expr: lockholm_problem{kind="DatabaseUnavailable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull"} == 1
+        expr: lockholm_problem{kind="DatabaseUnavailable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull"}
         for: 1m
         labels:
           severity: critical
@@ -69,8 +67,8 @@ groups:
           summary: The clock of this node differs from that of the database, so it refuses calls and cannot become the leader.
           description: Find out which of the two is wrong, and synchronise it. The node resumes automatically.
       - alert: LockholmDiskUnwritable
-        expr: lockholm_problem{kind="AuditLogUnwritable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable"} == 1
+        expr: lockholm_problem{kind="AuditLogUnwritable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable"}
         for: 1m
         labels:
           severity: critical
@@ -80,7 +78,7 @@ groups:
           description: Find the cause in the server log. If the disk is full, free some space; the next successful call ends the
             problem. After an I/O error, repair the disk and restart the server.
       - alert: LockholmDiskUnwritable
-        expr: lockholm_problem{kind="DiskFull"} == 1 unless on (job, instance) lockholm_problem{kind=~"Sealed"} == 1
+        expr: lockholm_problem{kind="DiskFull"} == 1 unless on (job, instance) ALERTS{alertstate="firing", kind=~"Sealed"}
         for: 0m
         labels:
           severity: critical
@@ -90,8 +88,8 @@ groups:
           description: Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, and
             nothing that it acknowledged is lost.
       - alert: LockholmKeyHostUnavailable
-        expr: lockholm_problem{kind="KeyHostUnavailable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable"} == 1
+        expr: lockholm_problem{kind="KeyHostUnavailable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable"}
         for: 1m
         labels:
           severity: critical
@@ -102,8 +100,8 @@ groups:
             revoke-access`, the server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm
             init --restore`."
       - alert: LockholmEngineUnavailable
-        expr: lockholm_problem{kind="EngineUnavailable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable"} == 1
+        expr: lockholm_problem{kind="EngineUnavailable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable"}
         for: 1m
         labels:
           severity: critical
@@ -171,9 +169,8 @@ groups:
             as evidence, and inform the tenant. Once the machine is trusted again, the tenant replaces the HSM with the
             command that `lockholm status` shows.
       - alert: LockholmClusterUnavailable
-        expr: lockholm_problem{kind="ClusterUnavailable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
-          == 1
+        expr: lockholm_problem{kind="ClusterUnavailable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
         for: 2m
         labels:
           severity: critical
@@ -219,9 +216,8 @@ groups:
           description: HSMs with manual unlock are locked after each restart. Their owner unlocks them with the command that
             `lockholm status` shows. The locked HSMs of other tenants are listed there too, but raise no alert.
       - alert: LockholmKeyStoreUnavailable
-        expr: lockholm_problem{kind="KeyStoreUnavailable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
-          == 1
+        expr: lockholm_problem{kind="KeyStoreUnavailable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
         for: 5m
         labels:
           severity: critical
@@ -297,7 +293,8 @@ groups:
           description: S3 requests that need object content fail with status 503; the other services are not affected. Check the
             store, the network and the file in `--objects-credentials`. The server resumes automatically.
       - alert: LockholmVolumesFailing
-        expr: lockholm_problem{kind="VolumesFailing"} == 1 unless on (job, instance) lockholm_problem{kind=~"DiskFull"} == 1
+        expr: lockholm_problem{kind="VolumesFailing"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"DiskFull"}
         for: 1m
         labels:
           severity: critical
@@ -308,9 +305,8 @@ groups:
             repair the disk and restart the server. If a separate host is permanently lost, run `lockholm machine
             mark-lost volume-host`."
       - alert: LockholmVolumeNotServed
-        expr: lockholm_problem{kind="VolumeNotServed"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|VolumesFailing"}
-          == 1
+        expr: lockholm_problem{kind="VolumeNotServed"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|VolumesFailing"}
         for: 5m
         labels:
           severity: critical
@@ -382,8 +378,8 @@ groups:
           description: Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it
             happened, and the file `journal/refused` or the table `lockholm.log_refused` has what was forged.
       - alert: LockholmRowsRefused
-        expr: lockholm_problem{kind="RowsRefused"} == 1 unless on (job, instance) lockholm_problem{kind=~"StartedOnRefusedRows"}
-          == 1
+        expr: lockholm_problem{kind="RowsRefused"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"StartedOnRefusedRows"}
         for: 0m
         labels:
           severity: critical
@@ -393,9 +389,8 @@ groups:
             repaired rows. If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next
             steps. When you know the cause, run `lockholm admin scrub --acknowledge`.
       - alert: LockholmCheckpointFailing
-        expr: lockholm_problem{kind="CheckpointFailing"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|StartedOnRefusedRows"}
-          == 1
+        expr: lockholm_problem{kind="CheckpointFailing"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|StartedOnRefusedRows"}
         for: 5m
         labels:
           severity: critical
@@ -438,9 +433,8 @@ groups:
             problem’s details. If the HSMs are only locked, or their host is only switched off, the problem also ends
             when they are back. To give up the data instead, run `lockholm backup mark-lost`.
       - alert: LockholmVolumeBackupStale
-        expr: lockholm_problem{kind="VolumeBackupStale"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|BackupFailing|BackupContentBehind|VolumesFailing|VolumeDataLost"}
-          == 1
+        expr: lockholm_problem{kind="VolumeBackupStale"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|BackupFailing|BackupContentBehind|VolumesFailing"}
         for: 60m
         labels:
           severity: critical
@@ -449,9 +443,8 @@ groups:
           description: Look for `not captured` in the server log, and check that the repository is fast enough for the blocks that
             change. The server retries at each `backup-volume-interval`.
       - alert: LockholmBackupFailing
-        expr: lockholm_problem{kind="BackupFailing"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
-          == 1
+        expr: lockholm_problem{kind="BackupFailing"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable"}
         for: 5m
         labels:
           severity: critical
@@ -461,8 +454,8 @@ groups:
             the reason. The server then catches up. While the repository cannot be written, new key material is refused
             and changes are not backed up.
       - alert: LockholmDiskAtReserve
-        expr: lockholm_problem{kind="BackupContentBehind"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"BackupFailing"} == 1
+        expr: lockholm_problem{kind="BackupContentBehind"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"BackupFailing"}
         for: 5m
         labels:
           severity: critical
@@ -474,8 +467,8 @@ groups:
             fit. The repository keeps overwritten and deleted content for `backup-days`. That content does not count
             towards any account’s limit.
       - alert: LockholmBackupLacksContent
-        expr: lockholm_problem{kind="BackupLacksContent"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"BackupFailing|ObjectBucketFailing|VolumesFailing|VolumeDataLost"} == 1
+        expr: lockholm_problem{kind="BackupLacksContent"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"BackupFailing|ObjectBucketFailing|VolumesFailing"}
         for: 5m
         labels:
           severity: critical
@@ -505,7 +498,8 @@ groups:
             or `VACUUM`. S3 now refuses listings. Earlier ones may have been incomplete, so check clients such as `aws
             s3 sync --delete`. Until the restore, the backup is not pruned, so it also keeps deleted keys.
       - alert: LockholmDataDamaged
-        expr: lockholm_problem{kind="DataDamaged"} == 1 unless on (job, instance) lockholm_problem{kind=~"DatabaseCorrupt"} == 1
+        expr: lockholm_problem{kind="DataDamaged"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"DatabaseCorrupt"}
         for: 0m
         labels:
           severity: critical
@@ -514,9 +508,8 @@ groups:
           description: "`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out
             who can write there."
       - alert: LockholmStateUnreadable
-        expr: lockholm_problem{kind="StateUnreadable"} == 1 unless on (job, instance)
-          lockholm_problem{kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|RowsRefused"}
-          == 1
+        expr: lockholm_problem{kind="StateUnreadable"} == 1 unless on (job, instance) ALERTS{alertstate="firing",
+          kind=~"Sealed|DiskFull|DatabaseUnavailable|KeyHostUnavailable|AuditLogUnwritable|EngineUnavailable|DatabaseCorrupt|RowsRefused"}
         for: 5m
         labels:
           severity: critical

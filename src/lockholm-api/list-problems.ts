@@ -7,20 +7,24 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { describeRisk, UNCHECKED_RESOURCES } from '@lockholm/base/aws/keys-at-risk';
-import type { ListedProblem, ListKeysAtRiskResponse } from '@lockholm/base/aws/shapes/lockholm';
+import type { ListedProblem } from '@lockholm/base/aws/shapes/lockholm';
 import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
-import { counted } from '@lockholm/base/text/counted';
 import { isAllowed } from '@lockholm/platform/auth/authorizer';
 import type { Problem } from '@lockholm/platform/service/problems';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import type { LockholmAction } from '@lockholm/policy/own-actions';
-import { findKeysAtRisk, remedyOf } from './keys/at-risk.ts';
+import {
+  describeMissingBackup,
+  describeRisks,
+  describeUnchecked,
+  findMissingBackups,
+  findUnsecured,
+} from './account-problems.ts';
+import { findKeysAtRisk } from './keys/at-risk.ts';
 import { operation } from './operation.ts';
-import { lockholmProblems } from './problems.ts';
 
 /** The server's monitor. */
-export interface ProblemSource {
+interface ProblemSource {
   inspect(): Promise<readonly Problem[]>;
   isOperatorAccount(account: string): Promise<boolean>;
   /** Whether any account is not one of the operator's own. */
@@ -56,8 +60,6 @@ export class PacedMonitor {
 }
 
 const SERVER_ACTION: LockholmAction = 'lockholm:ListServerProblems';
-const KEY_AT_RISK = 'KeyAtRisk';
-const MAX_RISKS = 5;
 
 /** The advice of the detectors is for the operator. */
 const OWNER_ADVICE = '`lockholm key-store list` shows the cause, and the command that fixes it.';
@@ -76,23 +78,31 @@ export const listProblems = operation('ListProblems', {
       isOperator &&
       (await isAllowed(parts.authorizer, call, { action: SERVER_ACTION, resource: '*', account }));
     // The monitor's keys at risk are some minutes old, and at most ten.
-    const found = problems.filter(({ kind, owner }) => kind !== KEY_AT_RISK || owner?.account !== account);
-    const ofKeys = describeRisks(risks, call.time);
-    if (seesServer)
+    const found = problems.filter(({ kind, owner }) => kind !== 'KeyAtRisk' || owner?.account !== account);
+    const ofAccount = [
+      ...(await findUnsecured(parts.rows, seesServer ? undefined : account)),
+      ...describeRisks(risks, call.time),
+      ...describeUnchecked(risks, !seesServer && found.some(({ kind }) => kind === 'StateUnreadable')),
+    ];
+    if (seesServer) {
+      // These two say that already.
+      const isReported = found.some(({ kind }) => kind === 'BackupFailing' || kind === 'BackupStale');
+      const ofBackup = isReported
+        ? []
+        : describeMissingBackup(parts.cloudHsm.images.whyNotBackedUp(undefined));
       return {
-        Problems: [...serverView(found, account, await hasTenants()), ...ofKeys].sort(byUrgency),
+        Problems: [...serverView(found, account, await hasTenants()), ...ofAccount, ...ofBackup].sort(
+          byUrgency,
+        ),
         CoversServer: true,
-        Unchecked: [...uncheckedKeys(risks), ...uncheckedOnServer(parts.live.current.store !== null)],
+        Unchecked: uncheckedOnServer(parts.live.current.store !== null),
       };
-    const notBackedUp = parts.cloudHsm.images.whyNotBackedUp(undefined);
+    }
+    const ofBackups = await findMissingBackups(parts, account);
     return {
-      Problems: [...ownerView(found, account), ...ofKeys, ...describeMissingBackup(notBackedUp)],
+      Problems: [...ownerView(found, account), ...ofAccount, ...ofBackups].sort(byUrgency),
       CoversServer: false,
       Unchecked: [
-        ...uncheckedKeys(risks),
-        ...(problems.some(({ kind }) => kind === 'StateUnreadable')
-          ? ['Key stores and HSMs, whose state cannot be read now.']
-          : []),
         `The server itself, ${isOperator ? `which needs the permission ${SERVER_ACTION}` : 'which only its operator sees'}.`,
       ],
     };
@@ -112,7 +122,7 @@ const resourceOf = ({ owner }: Problem) =>
   owner?.id !== undefined && { Resource: owner.id, Region: owner.region };
 
 /** Returns the findings about the account's own resources. Another tenant's notice is a problem to its owner. */
-export const ownerView = (problems: readonly Problem[], account: string): readonly ListedProblem[] =>
+const ownerView = (problems: readonly Problem[], account: string): readonly ListedProblem[] =>
   problems
     .filter(({ owner }) => owner?.account === account)
     .map((problem) => ({
@@ -127,7 +137,7 @@ export const ownerView = (problems: readonly Problem[], account: string): readon
  * Returns every finding. If the server has tenants, those that are not about the account's own resources are
  * only counted, because even a finding about the backup can name a tenant's volume.
  */
-export function serverView(
+function serverView(
   problems: readonly Problem[],
   account: string,
   hasTenants: boolean,
@@ -155,59 +165,6 @@ export function serverView(
 
 const byUrgency = (a: ListedProblem, b: ListedProblem): number =>
   Number(a.Level === 'warning') - Number(b.Level === 'warning');
-
-function describeRisks({ Keys, Omitted }: ListKeysAtRiskResponse, now: number): readonly ListedProblem[] {
-  const { level, summary } = lockholmProblems.kinds[KEY_AT_RISK];
-  const common = { Kind: KEY_AT_RISK, Alert: KEY_AT_RISK, Level: level, Summary: summary, IsNotice: false };
-  const open = Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
-  // Acknowledged losses are listed last. So if the list has one, all omitted losses are acknowledged too.
-  const more = open.slice(MAX_RISKS).length + (open.length === Keys.length ? Omitted : 0);
-  const Advice = '`lockholm key list --at-risk` lists the keys at risk.';
-  return [
-    ...open
-      .slice(0, MAX_RISKS)
-      .map((risk) => ({
-        ...common,
-        Advice,
-        Count: 1,
-        Detail: `${describeRisk(risk, now)} ${remedyOf(risk)}`,
-        Key: risk,
-      })),
-    ...(more === 0
-      ? []
-      : [
-          {
-            ...common,
-            Advice,
-            Count: more,
-            Detail: `${counted(more, 'more key is', 'more keys are')} at risk.`,
-          },
-        ]),
-  ];
-}
-
-const describeMissingBackup = (Detail: string | undefined): readonly ListedProblem[] =>
-  Detail === undefined
-    ? []
-    : [
-        {
-          Kind: 'KeysNotBackedUp',
-          Alert: 'KeysNotBackedUp',
-          Level: 'warning',
-          Summary: 'Your keys are not safely backed up.',
-          Detail,
-          Advice: 'Tell the server’s operator.',
-          Count: 1,
-          IsNotice: false,
-        },
-      ];
-
-const uncheckedKeys = ({ Unreadable, IsIncomplete }: ListKeysAtRiskResponse): readonly string[] => [
-  ...(Unreadable > 0
-    ? [`${counted(Unreadable, 'damaged key', 'damaged keys')}. Tell the server’s operator.`]
-    : []),
-  ...(IsIncomplete ? [UNCHECKED_RESOURCES] : []),
-];
 
 const uncheckedOnServer = (isNode: boolean): readonly string[] => [
   `The recovery folder, which \`lockholm status\` checks on ${hostname()} while the folder is connected.`,

@@ -70,7 +70,10 @@ async function readRemote(server: Reporting): Promise<readonly string[]> {
   const { stdout, output } = await server.administer('status --json');
   if (stdout === '') return [output];
   const { Problems }: ListProblemsResponse = JSON.parse(stdout);
-  return distinct(Problems.flatMap(({ Kind, IsNotice }) => (IsNotice ? [] : Kind)));
+  // The tests' backups share a disk with the data, which `doctor` reports on the server.
+  return distinct(
+    Problems.flatMap(({ Kind, IsNotice }) => (IsNotice || Kind === 'KeysNotBackedUp' ? [] : Kind)),
+  );
 }
 
 async function readAlerts(endpoint: string | undefined): Promise<readonly string[]> {

@@ -70,7 +70,7 @@ const OUTAGES = [
 ];
 
 /**
- * For a critical alert, the problems that would explain it. It does not fire while one of those lasts, so that
+ * For a critical alert, the problems that would explain it. It does not fire while the alert of one of those does, so that
  * one cause pages once. A problem of one tenant's resource explains nothing, because it could hide another's.
  */
 const explainedBy: Readonly<Record<string, readonly string[]>> = {
@@ -87,8 +87,8 @@ const explainedBy: Readonly<Record<string, readonly string[]>> = {
   VolumeNotServed: [...OUTAGES, 'VolumesFailing'],
   BackupFailing: OUTAGES,
   BackupContentBehind: ['BackupFailing'],
-  BackupLacksContent: ['BackupFailing', 'ObjectBucketFailing', 'VolumesFailing', 'VolumeDataLost'],
-  VolumeBackupStale: [...OUTAGES, 'BackupFailing', 'BackupContentBehind', 'VolumesFailing', 'VolumeDataLost'],
+  BackupLacksContent: ['BackupFailing', 'ObjectBucketFailing', 'VolumesFailing'],
+  VolumeBackupStale: [...OUTAGES, 'BackupFailing', 'BackupContentBehind', 'VolumesFailing'],
 };
 
 function unlessExplained(kind: string, expr: string): string {
@@ -96,7 +96,7 @@ function unlessExplained(kind: string, expr: string): string {
   const unknown = others.find((other) => !causes.some((each) => each.kind === other));
   if (unknown !== undefined) throw new Error(`there is no problem ${unknown}`);
   if (others.length === 0) return expr;
-  return `${expr} unless on (job, instance) lockholm_problem{kind=~"${others.join('|')}"} == 1`;
+  return `${expr} unless on (job, instance) ALERTS{alertstate="firing", kind=~"${others.join('|')}"}`;
 }
 
 /** Each cause of an alert is a rule of its own, because a rule has only one delay. */

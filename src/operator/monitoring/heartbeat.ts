@@ -14,7 +14,7 @@ import { readHeartbeatUrl, sendHeartbeat } from './heartbeat-url.ts';
 const MINUTE_MS = 60_000;
 
 /** What the heartbeat knows of a problem. It lacks the detail, which can name tenants and paths. */
-export type HeartbeatProblem = Pick<Problem, 'kind' | 'level' | 'minutes' | 'isNotice'>;
+export type HeartbeatProblem = Pick<Problem, 'kind' | 'level' | 'minutes' | 'canWait' | 'isNotice'>;
 
 export interface HeartbeatParts {
   /** The file with the URL. It is read for each call, so a new URL needs no restart. */
@@ -77,7 +77,7 @@ export class Heartbeat {
       critical.map(({ kind }) => [kind, (this.#ages.get(kind) ?? -everyMinutes) + everyMinutes]),
     );
     this.#ages = ages;
-    const isDue = critical.some(({ kind, minutes }) => (ages.get(kind) ?? 0) >= minutes);
+    const isDue = critical.some(({ kind, minutes, canWait }) => !canWait && (ages.get(kind) ?? 0) >= minutes);
     if (critical.length > 0 && !isDue) return;
     await sendHeartbeat(await readHeartbeatUrl(file), [...ages.keys()], proxies, this.#stopped.signal);
     this.#problem = undefined;

@@ -83,7 +83,7 @@ export const rulesRolledBack = (): DomainError =>
 export const JOURNAL_LOST =
   'the audit log is empty but the database is not new: its events are lost, and a rollback of the database ' +
   'could not be detected at this start. If you have the audit log files, stop the server and put them back; ' +
-  'else find out who removed them. Deletions wait if the clock cannot be trusted without it (lockholm status)';
+  'else find out who removed them. Deletions wait if the clock cannot be trusted without it (lockholm status --details)';
 
 /**
  * Converts an engine's refusal of a state to an error that has advice for the operator. Returns other errors

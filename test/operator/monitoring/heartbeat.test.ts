@@ -71,6 +71,14 @@ test('a critical problem stops the successes at once, and is a failure after its
   assert.deepEqual(results(receiver), ['up', 'BackupFailing']);
 });
 
+test('a problem whose alert is only a warning pauses the heartbeat, but reports no failure', async () => {
+  await using receiver = await startHeartbeatReceiver();
+  const { heartbeat, state } = heartbeatFor(receiver);
+  state.problems = [problem('EngineStalled', { level: 'unready', canWait: true })];
+  await heartbeat.beat();
+  assert.deepEqual(results(receiver), []);
+});
+
 test('an inspection that fails reports no success', async () => {
   await using receiver = await startHeartbeatReceiver();
   const { heartbeat } = heartbeatFor(receiver, { inspect: () => Promise.reject(new Error('a defect')) });

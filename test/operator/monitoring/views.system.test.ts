@@ -20,8 +20,9 @@ type Credentials = Record<'accessKeyId' | 'secretAccessKey', string>;
 
 const list = async (credentials?: Credentials): Promise<ListProblemsResponse> =>
   JSON.parse(succeeded(await call('lockholm:ListProblems', {}, credentials && { credentials })));
+/** Leaves out that the test's backup shares a disk with the data. */
 const kindsIn = ({ Problems }: { Problems: readonly { Kind: string }[] }) =>
-  [...new Set(Problems.map(({ Kind }) => Kind))].sort();
+  [...new Set(Problems.map(({ Kind }) => Kind))].filter((kind) => kind !== 'KeysNotBackedUp').sort();
 
 async function createUser(UserName: string, ...statements: object[]): Promise<Credentials> {
   succeeded(await call('iam:CreateUser', { UserName }));
@@ -84,10 +85,7 @@ test('a tenant sees only its own problems, and the administrator only their numb
 
   await whileBackupFails(async () => {
     const ofTenant = await list(credentials);
-    assert.deepEqual(
-      kindsIn(ofTenant).filter((kind) => kind !== 'KeysNotBackedUp'),
-      ['KeyAtRisk'],
-    );
+    assert.deepEqual(kindsIn(ofTenant), ['KeyAtRisk']);
     assert.ok(ofTenant.Problems[0]?.Key?.KeyArn.endsWith(KeyId));
     for (const secret of [path(''), hostname()])
       assert.ok(!JSON.stringify(ofTenant).includes(secret), secret);
@@ -97,4 +95,12 @@ test('a tenant sees only its own problems, and the administrator only their numb
     assert.equal(ofServer.Problems.find(({ Kind }) => Kind === 'KeyAtRisk')?.Count, 1);
     for (const secret of [KeyId, AccountId]) assert.ok(!JSON.stringify(ofServer).includes(secret), secret);
   });
+});
+
+test('a backup on the data’s disk, and an account that is not secured after a theft, are listed', async () => {
+  assert.ok((await list(administrator)).Problems.some(({ Kind }) => Kind === 'KeysNotBackedUp'));
+  const { code, stderr } = await lockholm(['seal', 'rotate', '--stolen', '--yes', '--data', data]);
+  assert.ok(code === 0 || code === 3, stderr);
+  await waitFor('the theft', async () => kindsIn(await list()).includes('AccountNotSecured'));
+  assert.match((await lockholm(['status', '--data', data])).stdout, /^status +CRITICAL/);
 });

@@ -79,12 +79,7 @@ function showStatus(status: Status, settings: Settings, { json, check, details, 
   if (json) printJson(status);
   else
     printFacts([
-      [
-        'status',
-        ...(check
-          ? []
-          : [status.Theft?.UnsecuredAccounts ? 'NOT SECURED after a theft' : verdictOf(status.Problems)]),
-      ],
+      ['status', ...(check ? [] : [verdictOf(status.Problems, Boolean(status.Theft?.UnsecuredAccounts))])],
       ['theft', ...theftText(status, data)],
       ['problems', ...problemsText(status)],
       ['unlock', ...unlockText(status, settings)],

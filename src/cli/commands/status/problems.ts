@@ -108,9 +108,9 @@ export function problemsText({
 const isCritical = ({ Level }: Problem): boolean => Level !== 'warning';
 
 /** Returns the first line of the status. */
-export function verdictOf(problems: readonly Problem[]): string {
-  const critical = problems.filter(isCritical).length;
-  const warnings = counted(problems.length - critical, 'warning', 'warnings');
+export function verdictOf(problems: readonly Problem[], hasOpenTheft = false): string {
+  const critical = problems.filter(isCritical).length + Number(hasOpenTheft);
+  const warnings = counted(problems.filter((problem) => !isCritical(problem)).length, 'warning', 'warnings');
   if (critical > 0)
     return `CRITICAL: ${counted(critical, 'critical problem', 'critical problems')} and ${warnings}`;
   return problems.length > 0 ? `WARNING: ${warnings}` : 'OK: no problems';

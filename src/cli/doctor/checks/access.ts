@@ -262,7 +262,11 @@ const sandbox: Check = (doctorContext) => {
       ),
     ),
     ...found.Refused.map(({ Setting, Path }) =>
-      problem(`The sandbox refuses ${Path}, which the setting ${Setting} names.`, command('status'), Setting),
+      problem(
+        `The sandbox refuses ${Path}, which the setting ${Setting} names.`,
+        command('status', '--details'),
+        Setting,
+      ),
     ),
     found.Abi < SOCKETS_ABI &&
       mayReachManager &&

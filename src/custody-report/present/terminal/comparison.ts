@@ -31,7 +31,7 @@ const LEGEND = '"Can obtain" is permanent. "Can use" lets them read the data unt
 
 /** The parts of `SIMULATED` without which a cell would be worse. */
 const CONDITIONS =
-  'This assumes that only your account may use the key, that your machines stand on your own premises, and that the secrets of your HSMs are on neither machine.';
+  'This assumes that only your account may use the key, that you have the only other copy of an imported key, that your machines stand on your own premises, and that the secrets of your HSMs are on neither machine.';
 
 const DETAILS_HINT =
   'For each option’s name in commands, AWS’s prices and further assumptions, add --details.';
