@@ -45,11 +45,12 @@ import {
   listKeysAtRisk,
 } from './keys/operations.ts';
 import { pacedCheck } from './keys/paced-check.ts';
-import { listProblems, PacedMonitor } from './list-problems.ts';
+import { listProblems } from './list-problems.ts';
 import { adoptCiphertext } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
 import { operation, type Parts } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
+import { PacedMonitor } from './paced-monitor.ts';
 import { listPeople } from './people/list-people.ts';
 import { removePerson } from './people/remove-person.ts';
 import { lockholmProblems } from './problems.ts';

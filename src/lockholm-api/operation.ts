@@ -12,7 +12,7 @@ import type { ConsoleSessions } from '@lockholm/platform/auth/console-sessions';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import type { Platform } from '@lockholm/platform/service/platform';
 import type { KeyWarnings, RiskParts } from './keys/at-risk.ts';
-import type { PacedMonitor } from './list-problems.ts';
+import type { PacedMonitor } from './paced-monitor.ts';
 import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts, RiskParts {
