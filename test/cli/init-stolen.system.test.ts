@@ -220,7 +220,7 @@ before(async () => {
   // The backup has neither this rotation nor its record of the theft.
   await start();
   await run('seal rotate --stolen --yes', 3);
-  await shell('cp --backup=numbered server/seal/seal safe/seal');
+  await shell('mv safe/seal.generation-1 safe/seal.~1~');
   // This seal has the generation and the usual name of the one that the backup needs, but another root key.
   createSealFile(at('safe/seal.generation-1'));
   appendFileSync(at('safe/credentials'), `\n[company-root]\ncredential_process = touch ${at('ran')}\n`);
