@@ -1,10 +1,14 @@
-/** Checks that `status --check`, `doctor`, the metric behind the alerts and the API report the same problems. */
+/**
+ * Checks that `status --check`, `doctor`, the metric behind the alerts and the API report the same problems,
+ * and that the heartbeat stops for a critical one.
+ */
 
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import type { ListProblemsResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import type { NamedFinding } from '../../src/cli/doctor/diagnose.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
+import type { HeartbeatReceiver } from './heartbeat-receiver.ts';
 import { waitFor } from './polling.ts';
 import type { Followed } from './printed-commands.ts';
 
@@ -15,6 +19,7 @@ interface Reported {
 }
 
 interface Reporting {
+  readonly heartbeat: HeartbeatReceiver;
   /** Runs an operator's command on the server. */
   operate(words: string): Promise<Followed>;
   /** Runs a command through the API, as an administrator of the operator's account. */
@@ -52,13 +57,17 @@ export async function awaitReported(
     };
     seen = { Problems, Notices };
     if (!isExpected(reported)) return undefined;
+    const earlierBeats = server.heartbeat.beats.length;
     const [alerts, doctor] = [await readAlerts(AdminEndpoint), await readDoctor(operate, kinds)];
     // The server cannot see the recovery folder.
     const ofServer = kinds.filter((kind) => kind !== 'RecoveryFolderOutdated');
     const isServing = Problems.every(({ Level }) => Level !== 'unready');
     const remote = isServing ? await readRemote(server) : ofServer;
-    seen = { Problems, alerts, doctor, remote };
-    return isDeepStrictEqual([alerts, doctor, remote], [ofServer, kinds, ofServer]) && reported;
+    const isBeating = server.heartbeat.beats.slice(earlierBeats).some(({ isUp }) => isUp);
+    const isHealthy = Problems.every(({ Level }) => Level === 'warning');
+    seen = { Problems, alerts, doctor, remote, isBeating };
+    const expected = [ofServer, kinds, ofServer, isHealthy];
+    return isDeepStrictEqual([alerts, doctor, remote, isBeating], expected) && reported;
   };
   return waitFor('the expected problems, in status, doctor, the alerts and the API', poll, {
     describe: () => seen,

@@ -2,6 +2,7 @@
  * A server from `lockholm init` with keys, objects, volumes and a snapshot, and two copies of its files: an
  * older one, and the newest. Each test begins with the newest copy, and damages it.
  */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,6 +15,7 @@ import { anyCaller, element, succeeded } from '../../support/any-service.ts';
 import { blockOf, ebsClient } from '../../support/ebs.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
+import { startHeartbeatReceiver } from '../../support/heartbeat-receiver.ts';
 import { NbdClient } from '../../support/nbd-client.ts';
 import { waitFor } from '../../support/polling.ts';
 import { follow, printedCommands, runPrinted } from '../../support/printed-commands.ts';
@@ -32,6 +34,7 @@ export async function buildSite() {
   const run = (line: string) => runPrinted(`lockholm ${line}`, terminal);
   let running: { child: ChildProcess; closed: Promise<unknown> } | undefined;
   let endpoint = '';
+  const heartbeat = await startHeartbeatReceiver();
   process.once('exit', () => running?.child.kill());
 
   /** Starts the server. Resolves with undefined when it serves, and otherwise with what it has printed. */
@@ -40,7 +43,7 @@ export async function buildSite() {
     const line = command
       .replace(/^lockholm/, `exec '${process.execPath}' '${lockholmMain}'`)
       .replace(/ &.*/, '');
-    const env = { ...programEnvironment, HOME: cwd, ...terminal.env };
+    const env = { ...programEnvironment, HOME: cwd, ...terminal.env, ...heartbeat.env };
     const child = spawn('bash', ['-c', line], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
     running = { child, closed };
@@ -161,6 +164,7 @@ export async function buildSite() {
     cwd,
     older,
     terminal,
+    heartbeat,
     volumes,
     snapshot,
     run,
@@ -194,6 +198,7 @@ export async function buildSite() {
     },
     async [Symbol.asyncDispose]() {
       await stop();
+      await heartbeat[Symbol.asyncDispose]();
       rmSync(root, { recursive: true });
     },
   };

@@ -44,6 +44,7 @@ export async function refusal(): Promise<string> {
 }
 
 const reporting = {
+  heartbeat: site.heartbeat,
   operate: site.run,
   administer: (words: string) =>
     runPrinted(`lockholm ${words} --profile default`, {

@@ -1,4 +1,5 @@
 /** A server with a custom key store, whose HSMs a test can lose in various ways. */
+
 import assert from 'node:assert/strict';
 import { existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { ApiClient, ApiFailure } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { freeAddress, reservePorts } from '../../support/free-address.ts';
+import { type HeartbeatReceiver, startHeartbeatReceiver } from '../../support/heartbeat-receiver.ts';
 import { type HsmMachine, spawnHsmMachine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { waitFor } from '../../support/polling.ts';
 import { type Followed, runPrinted } from '../../support/printed-commands.ts';
@@ -28,6 +30,7 @@ const PLAINTEXT = 'papers';
 export class Site {
   readonly place: Place;
   readonly hasBackup: boolean;
+  readonly heartbeat: HeartbeatReceiver;
   clusterId = '';
   readonly #folder: Awaited<ReturnType<typeof temporaryFolder>>;
   #listen = '';
@@ -38,7 +41,13 @@ export class Site {
   #host: HsmMachine | undefined;
   #api: ApiClient | undefined;
 
-  private constructor(place: Place, hasBackup: boolean, folder: Awaited<ReturnType<typeof temporaryFolder>>) {
+  private constructor(
+    place: Place,
+    hasBackup: boolean,
+    folder: Awaited<ReturnType<typeof temporaryFolder>>,
+    heartbeat: HeartbeatReceiver,
+  ) {
+    this.heartbeat = heartbeat;
     this.place = place;
     this.hasBackup = hasBackup;
     this.#folder = folder;
@@ -46,7 +55,7 @@ export class Site {
 
   /** Starts a server, and creates the key store `vault` for the account `shop`. */
   static async start(place: Place, hasBackup: boolean): Promise<Site> {
-    const site = new Site(place, hasBackup, await temporaryFolder());
+    const site = new Site(place, hasBackup, await temporaryFolder(), await startHeartbeatReceiver());
     await site.#setUp().catch((error: unknown) => site.stop().then(() => Promise.reject(error)));
     return site;
   }
@@ -162,6 +171,7 @@ export class Site {
       data: this.path('server'),
       listen: this.#listen,
       args,
+      env: this.heartbeat.env,
       isUnready: true,
     });
     this.#logged = this.#server.logged;
@@ -271,6 +281,6 @@ export class Site {
 
   async stop(): Promise<void> {
     await Promise.all([this.stopServer(), this.#host?.stop()]);
-    await this.#folder.remove();
+    await Promise.all([this.#folder.remove(), this.heartbeat[Symbol.asyncDispose]()]);
   }
 }
