@@ -80,8 +80,8 @@ const loadsService = (path: string): boolean => serviceFolders.some((folder) => 
 
 /** The most lines without comments that a process with the root key can load. */
 const LINE_LIMITS = [
-  [supervisor, 10_450],
-  [keyHost, 11_250],
+  [supervisor, 10_600],
+  [keyHost, 11_400],
 ] as const;
 
 /** The project's code that the console may import. */

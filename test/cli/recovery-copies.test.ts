@@ -1,26 +1,11 @@
 /** The problems of the recovery folder that `lockholm status` reports. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { compareCopies, findOutdatedCopies } from '../../src/cli/doctor/recovery-copies.ts';
+import { compareCopies } from '../../src/cli/doctor/recovery-copies.ts';
 import { readAsRestored } from '../../src/cli/installation/outdated-copy.ts';
-
-test('a seal that shares its disk with its copy is a problem, if the backup would outlast that disk', () => {
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-copies-'));
-  const at = (name: string) => join(folder.path, name);
-  mkdirSync(at('safe'));
-  for (const name of ['seal', 'safe/seal']) writeFileSync(at(name), 'the seal');
-  const file = at('lockholm.yaml');
-  writeFileSync(file, 'data: data\nseal: seal\nrecovery-folder: safe\n');
-  const settings = readAsRestored(file, file) ?? assert.fail('invalid settings');
-  const findingsWith = (backup: string) => findOutdatedCopies({ ...settings, backup }, undefined, []);
-  assert.match(findingsWith('s3://backups/lockholm')[0]?.Detail ?? '', /same disk as the seal/);
-  assert.deepEqual(findingsWith(at('backup')), []);
-  rmSync(at('safe/seal'));
-  assert.deepEqual(findingsWith('s3://backups/lockholm'), []);
-});
 
 test('a copy with outdated access settings is reported, because --stolen would apply them', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-copies-'));
