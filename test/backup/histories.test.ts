@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { openGoodCopies } from '../../src/backup/copies/open.ts';
 import { listBackups } from '../../src/backup/record.ts';
+import { RepositoryCipher } from '../../src/backup/repository/cipher.ts';
+import { outlineOf } from '../../src/backup/repository/recovery-point.ts';
 import {
   copyName,
   pointName,
@@ -175,11 +177,28 @@ test('a full repository does not give up the objects or volumes of an abandoned 
   assert.ok(files.has(change));
 });
 
-test('pruning stops at an abandoned history of an earlier seal, and names the way out', async () => {
-  const { files, state, promote, write, maintain } = await rollBack();
+test('in a folder, pruning passes an abandoned history of an earlier seal, and keeps its files', async () => {
+  const { repository, files, state, parts, promote, write, maintain } = await rollBack();
   await promote();
   await write();
   state.sealGeneration = 2;
+  Object.assign(parts, { key: { generation: 2, key: Buffer.alloc(32, 8).toString('base64') } });
+  Object.assign(repository, { cipher: new RepositoryCipher(parts.key) });
+  await promote();
+  await write();
+  await maintain(true);
+  assert.ok(!files.has(pointName(3)));
+  for (const name of [pointName(1), pointName(2), copyName(OBJECT), copyName(CAPTURE)])
+    assert.ok(files.has(name), name);
+});
+
+test('in a bucket, pruning stops at an abandoned history of an earlier seal, and names the way out', async () => {
+  const { repository, files, state, last, promote, write, maintain } = await rollBack();
+  await promote();
+  await write();
+  state.sealGeneration = 2;
+  const outline = { seal: 1, text: JSON.stringify({ ...outlineOf(last), hash: '' }) };
+  repository.outline = async (name) => (name === pointName(2) && files.has(name) ? outline : undefined);
   const session = await promote();
   await write();
   await assert.rejects(maintain(true), /lockholm backup delete repo-abandoned-2 --yes/);

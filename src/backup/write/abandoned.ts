@@ -9,7 +9,7 @@ import { CAPTURES_FOLDER } from '@lockholm/keys/volume-host/layout';
 import { listAccounts } from '@lockholm/platform/auth/accounts';
 import { ignoreDamage } from '../errors.ts';
 import { type BackupRecord, getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
-import { openArchive, openRecoveryPoint, readRecords } from '../repository/archive.ts';
+import { openArchive, openOutline, openRecoveryPoint, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import { abandonedName, isInRanges, listAbandoned, type PointRange } from '../repository/histories.ts';
 import { isComplete, type RecoveryPoint } from '../repository/recovery-point.ts';
@@ -20,7 +20,6 @@ import type { KnownSnapshot } from './prune.ts';
 import type { SessionParts } from './rollback-check.ts';
 import type { BackupSource } from './source.ts';
 import { ignoreIfCorrupt } from './source.ts';
-import { isOfEarlierSeal } from './verify-macs.ts';
 
 const recordIdOf = (repository: string, { last }: PointRange): string => `${repository}-abandoned-${last}`;
 
@@ -103,13 +102,14 @@ export class AbandonedHistories {
   }
 
   /**
-   * Returns why nothing before `kept` may be pruned, if that is so. The server cannot read the files of an
-   * earlier seal, and so cannot tell which copies they need.
+   * Returns why nothing before `kept` may be pruned, if that is so. In a bucket, the server can read only
+   * the outlines of an earlier seal's points, and so cannot tell which copies they need. In a folder, their
+   * summaries and content indexes stay readable.
    */
-  async findObstacle(kept: RecoveryPoint, source: BackupSource): Promise<string | undefined> {
+  async findObstacle(kept: RecoveryPoint): Promise<string | undefined> {
     for (const range of await listAbandoned(this.#repository)) {
-      const point = range.first < kept.number ? await readPoint(this.#repository, range.last) : undefined;
-      if (point !== undefined && isOfEarlierSeal(point, source))
+      if (range.first >= kept.number) continue;
+      if (await openOutline(this.#repository, pointName(range.last)).catch(ignoreDamage))
         return `an abandoned history is from before a rotation of the seal (${this.#adviseDeletion(range)})`;
     }
     return undefined;

@@ -297,7 +297,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   const lastCopies = await describeCopiesOfEarlierSeals(parts);
   if (lastCopies !== undefined)
     throw new BackupError('damaged', `that would erase a last copy. ${lastCopies}`);
-  const obstacle = await parts.abandoned.findObstacle(newest, source);
+  const obstacle = await parts.abandoned.findObstacle(newest);
   if (obstacle !== undefined) throw new BackupError('damaged', obstacle);
   await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();
@@ -508,7 +508,7 @@ async function pruneBefore(
   const { id, source, pruner, writer, state, damage, abandoned } = parts;
   if (await source.isRotationUnsaved()) return false;
   if ((await describeCopiesOfEarlierSeals(parts)) !== undefined) return false;
-  const reason = await abandoned.findObstacle(kept, source);
+  const reason = await abandoned.findObstacle(kept);
   if (reason !== undefined) {
     state.obstacle = { attempt: attemptId(parts, kept), reason };
     return false;
