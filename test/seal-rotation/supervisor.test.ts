@@ -247,6 +247,13 @@ test('a restore of encrypted rows refuses a seal that is absent or stays sealed'
   await assert.rejects(check(path), /is encrypted, and no slot opened .*name the file of each with --share/s);
 });
 
+test('during a rotation, a restore gets the backup key of the recovery point’s generation', async () => {
+  const [checkEarlier, earlierKey] = [backUp(true), await backupKeyIn(seal)];
+  await change({ change: 'rotate' });
+  assert.deepEqual(await checkEarlier(path), earlierKey);
+  assert.deepEqual(await backUp(true)(path), await backupKeyIn(seal));
+});
+
 test('a restore from before a rotation names the earlier seal', async () => {
   const check = backUp();
   await rotate();

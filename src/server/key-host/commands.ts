@@ -73,8 +73,10 @@ export async function useKeyHost(settings: Settings, role?: Role): Promise<Comma
 }
 
 async function requireKeyHostOpens(backend: KeyBackend, point: SealedRecoveryPoint): Promise<void> {
-  if (await backend.opensDomainState(point.domainState)) return;
-  const { Path, Generation } = await backend.call({ call: 'describe' });
+  const { Path, Generation, Rotating } = await backend.call({ call: 'describe' });
+  // During a rotation, a key host still opens the former domain state, but returns only the new backup key.
+  const lacksBackupKey = point.isEncrypted && Rotating && point.generation < Generation;
+  if (!lacksBackupKey && (await backend.opensDomainState(point.domainState))) return;
   throw new KeyHostError(
     'refused',
     `${Path}, of generation ${Generation}, cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. Start a second ` +

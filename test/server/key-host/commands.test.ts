@@ -50,6 +50,23 @@ test('a restore gets its backup key from the key host, and is refused a point of
   });
 });
 
+test('during a rotation, a restore is refused an encrypted point of the former generation', async () => {
+  await using host = await startHost();
+  const { root } = openByFile(loadSeal(host.path).seal);
+  const domainState = sealDomainState(root, newDomainState(0, false), Buffer.alloc(12));
+  const { keys } = host.running().hosted;
+  writePermit(host.path, { change: 'rotate' });
+  await keys.call({ call: 'prepare', change: 'rotate' });
+  await keys.call({ call: 'apply' });
+  const check = (isEncrypted: boolean) =>
+    checkSealOpens(settingsOf(host), { domainState, time: 0, generation: 1, isEncrypted }, noShares);
+  await assert.doesNotReject(check(false));
+  await assert.rejects(check(true), {
+    code: 'refused',
+    message: /of generation 2, cannot decrypt the recovery point of 1970.* with generation 1 /,
+  });
+});
+
 test('a command names the share holders for which a sealed key host waits, and disconnects', async (t) => {
   await using host = await startHost();
   const { keys } = host.running().hosted;
