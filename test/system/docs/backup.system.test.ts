@@ -34,6 +34,8 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   const page = [
     ...sectionBlocks(PAGE, 'Set up backups without init'),
     ...sectionBlocks(PAGE, 'Test the backup with a restore drill'),
+    // The lost server may have had its seal at the default path.
+    'unset LOCKHOLM_SEAL\n',
     ...sectionBlocks(RECOVERY, 'A server without a recovery folder is lost'),
     ...sectionBlocks(PAGE, 'Move a server to another machine'),
     ...sectionBlocks(RECOVERY, 'Go back to an earlier time'),
