@@ -33,7 +33,7 @@ const tenantSession = await logIn(tenant, 'root');
 
 const GUIDE = 'docs/operations/upgrading.md';
 const UNPACK = `cd /srv/next\n${blockWith(GUIDE, 'tar -xzf').replace('x64', process.arch)}`;
-const SWAP = blockWith(GUIDE, '> /opt/lockholm/stopped-at');
+const SWAP = blockWith(GUIDE, 'mv -T /opt/lockholm-new /opt/lockholm');
 const ON_DEMAND = '/mnt/backups/lockholm-on-demand/before-upgrade';
 const ROLL_BACK = blockWith(GUIDE, 'mv -T /opt/lockholm-previous /opt/lockholm');
 
@@ -277,8 +277,9 @@ test('a next version that migrates the schema loses nothing', async (t) => {
 });
 
 test('the previous release restores all that was acknowledged before the on-demand backup', async () => {
-  assert.doesNotMatch(await server.run(blockWith(GUIDE, 'find /opt')), /-new$/m);
-  await server.run(blockWith(GUIDE, 'backup restore').replace(/\S+ --at \$\(.*?\)/, ON_DEMAND));
+  const runBlock = (words: string) => server.run(`BACKUP=${ON_DEMAND}\n${blockWith(GUIDE, words)}`);
+  assert.doesNotMatch(await runBlock('find /opt'), /-new$/m);
+  await runBlock('backup restore');
   const [promote = '', resume = ''] = blockWith(GUIDE, 'backup promote').split('\n');
   // The command asks to be repeated if the first backup is slow.
   await server.waitFor(promote);
