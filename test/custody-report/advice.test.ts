@@ -106,6 +106,12 @@ test('with a repository in a bucket, the advice promises no answer that the repo
   assert.deepEqual([inBucket.option, inBucket.after], ['own-hsms', undefined]);
 });
 
+test('the report does not claim that a backup hides names from someone with access to the server', async () => {
+  await storeObject({ earlier: [] });
+  const { subjects } = await reporterOf(kms, {}).about('s3://old');
+  assert.match(subjects[0]?.notes.join() ?? '', /names from anyone without the seal or access to the server/);
+});
+
 test('with single sign-on, the way to your own HSMs needs no access key and no aws command', async () => {
   await storeObject({ earlier: [] });
   const signIn = { signIn: 'https://id.example.com', signInClient: 'lockholm', signInClaim: 'groups' };

@@ -67,7 +67,7 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
     : []),
   ...(found.kind === 'bucket' || found.kind === 'object'
     ? [
-        `Object names, sizes and times are not encrypted on the server. A backup hides the names from anyone without the seal, unless release 0.10.0 or earlier wrote it to a folder. Headers and metadata are encrypted under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
+        `Object names, sizes and times are not encrypted on the server. A backup hides the names from anyone without the seal or access to the server, unless release 0.10.0 or earlier wrote it to a folder. Headers and metadata are encrypted under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
         ...collected.contentNotes.map(noteText),
       ]
     : []),
