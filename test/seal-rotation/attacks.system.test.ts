@@ -16,7 +16,6 @@ import { startVolumeSite } from '../ebs/direct/site.ts';
 import { openStage, underKey } from '../operator/orders/stage.ts';
 import { element, succeeded } from '../support/any-service.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
-import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { waitFor } from '../support/polling.ts';
@@ -87,19 +86,6 @@ test('a server that was replaced in the middle of its rotation stops', async (t)
   await beginRotation(site.path('seal'));
   await refusesToStart(site);
   assert.ok(!isInRecoveryMode(site.path('data')), 'a point that could be forged records no recovery mode');
-});
-
-test('a seal from the middle of a rotation restores the backup from before it', async () => {
-  await using site = await startSite();
-  await site.saved();
-  await site.server().stop();
-  await beginRotation(site.path('seal'));
-  const restore = ['backup', 'restore', site.path('repo'), '--data', site.path('restored')];
-  const { code, stderr } = await lockholm([...restore, '--seal', site.path('seal')]);
-  assert.equal(code, 0, stderr);
-  // A restored server refuses to continue a rotation.
-  await site.use('restored', 'repo', { args: ['--seal', site.path('seal.generation-1')] });
-  await site.operator('PromoteServer', { UpToDate: true });
 });
 
 test('a copy of the seal from the middle of a rotation opens later backups, with their auto-unlock HSMs', async () => {

@@ -247,10 +247,10 @@ test('a restore of encrypted rows refuses a seal that is absent or stays sealed'
   await assert.rejects(check(path), /is encrypted, and no slot opened .*name the file of each with --share/s);
 });
 
-test('during a rotation, a restore gets the backup key of the recovery point’s generation', async () => {
-  const [checkEarlier, earlierKey] = [backUp(true), await backupKeyIn(seal)];
+test('during a rotation, a restore of encrypted rows from before it names the earlier seal', async () => {
+  const checkEarlier = backUp(true);
   await change({ change: 'rotate' });
-  assert.deepEqual(await checkEarlier(path), earlierKey);
+  await assert.rejects(checkEarlier(path), /seal\.generation-1 does: name it with --seal/);
   assert.deepEqual(await backUp(true)(path), await backupKeyIn(seal));
 });
 

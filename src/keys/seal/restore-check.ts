@@ -5,7 +5,6 @@
 
 import { existsSync } from 'node:fs';
 import { assertDefined } from '@lockholm/base/ids';
-import { backupKeyOf } from './file/backup-key.ts';
 import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
 import { type FindShares, requireUnsealed, tryUnseal } from './offline-unseal.ts';
@@ -23,7 +22,7 @@ export type SealOutcome = BackupKey | 'absent' | 'closed';
 /**
  * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no
  * seal, share holders or hardware, so the check is not always conclusive.
- * @returns The point's backup key if the seal decrypts the point. Only for a point that is not encrypted, it
+ * @returns The seal's backup key if the seal decrypts the point. Only for a point that is not encrypted, it
  *   can also be `absent` if there is no seal file yet, or `closed` if the seal could not be unsealed and only
  *   its generation (a number that each rotation raises) was compared.
  */
@@ -42,15 +41,7 @@ export async function requireSealOpens(
   const seal = await tryUnseal(settings, findShares);
   await requireOpensPoint(settings, seal, point);
   if (point.isEncrypted) requireUnsealed(settings, seal, BACKUP_IS_ENCRYPTED);
-  return seal.isOpen ? (findFormerBackupKey(seal, point) ?? backupKeyIn(seal)) : 'closed';
-}
-
-/** If the seal's rotation is unfinished, and the recovery point precedes it, returns the former backup key. */
-function findFormerBackupKey(seal: ServerSeal, point: SealedRecoveryPoint): BackupKey | undefined {
-  const { former, hostSecrets } = seal.keys();
-  const keys = former && { root: former, hostSecrets };
-  if (keys === undefined || !opensDomainState(keys, point.domainState)) return undefined;
-  return { generation: point.generation, key: backupKeyOf(keys) };
+  return seal.isOpen ? backupKeyIn(seal) : 'closed';
 }
 
 /** Returns the backup key of a seal that is unsealed. */
@@ -106,11 +97,14 @@ async function findMatch(settings: SealFileSettings, point: SealedRecoveryPoint)
 
 /**
  * Returns whether the seal decrypts the recovery point or, if it is still sealed, has a suitable generation.
- * A seal of the next generation also has the former root key, until its rotation is complete.
+ * A seal of the next generation also has the former root key, until its rotation is complete. It
+ * gives only the new backup key, though, and a restored server refuses to continue the rotation.
  */
-function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedRecoveryPoint): boolean {
-  if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
+function mayOpen(seal: ServerSeal, point: SealedRecoveryPoint): boolean {
+  const { generation, time, domainState, isEncrypted } = point;
   const { Generation, Rotated } = seal.describe();
+  if (isEncrypted && Generation !== generation) return false;
+  if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
   const isRotating = Rotated === undefined || Date.parse(Rotated) <= time;
   return Generation === generation || (isRotating && Generation === generation + 1);
 }
