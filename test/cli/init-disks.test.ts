@@ -31,6 +31,7 @@ for (const [flags, named] of [
   [BACKUP, ['--recovery-folder']],
   [`${BACKUP} --recovery-folder backups/recovery`, ['--recovery-folder']],
   [`${BACKUP} --seal stick/seal/seal ${RECOVERY}`, ['--recovery-folder']],
+  [`${BACKUP} --seal backups/seal/seal ${RECOVERY}`, ['--backup']],
   [`--backup /dev/shm/lockholm-backup ${RECOVERY}`, ['--backup']],
   [`${BACKUP} --recovery-folder /dev/shm/lockholm-recovery`, ['--recovery-folder']],
   ['--allow-single-disk no', ['--backup', '--recovery-folder']],

@@ -13,9 +13,9 @@ export interface SharedDisk {
 }
 
 /**
- * Returns the folders that would be lost together with what they are a copy of. The recovery folder must not
- * share the backup's disk either, because that disk alone would reveal all data. The result is empty if the
- * operator has accepted the risk.
+ * Returns the folders that would be lost together with what they are a copy of. Neither the seal nor the
+ * recovery folder may share the backup's disk, because that disk alone would reveal all data. The result is
+ * empty if the operator has accepted the risk.
  */
 export function findSharedDisks(settings: Settings): readonly SharedDisk[] {
   const { allowSingleDisk, backup, recoveryFolder, data, store, keyHost, seal } = settings;
@@ -33,7 +33,11 @@ export function findSharedDisks(settings: Settings): readonly SharedDisk[] {
   return [
     ...(backup === null || isBucketUrl(backup)
       ? []
-      : describe('backup', backup, store === null && shareDisk(backup, data) ? data : undefined)),
+      : describe(
+          'backup',
+          backup,
+          store === null && shareDisk(backup, data) ? data : findSealBeside(backup),
+        )),
     ...(recoveryFolder === null
       ? []
       : describe(
