@@ -11,6 +11,9 @@ import { findKnownTheft } from '../setup/recovery-folder.ts';
 import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 
+const IF_NEVER_SAVED =
+  '\nIf that seal was never saved after a rotation, add --at with a time before the rotation. The seal in the recovery folder then restores that state, and all later changes are lost.';
+
 /** Returns the command that copies a seal. It keeps the replaced one, which older backups need. */
 export const installSealCommand = (from: string, to: string): string =>
   `install -m 600 --backup=numbered ${quoteForShell(from)} ${quoteForShell(to)}`;
@@ -31,9 +34,9 @@ export function withSealAdvice(error: unknown, recovery: string, { seal, keyHost
       EXIT_FAILURE,
       error,
     );
-  const advise = (problem: string, match = 'SEAL-FILE') =>
+  const advise = (problem: string, match?: string) =>
     new Failure(
-      `${problem}. Put that seal in place with \`${installSealCommand(match, seal)}\`, and repeat this command. Nothing was restored.`,
+      `${problem}. Put that seal in place with \`${installSealCommand(match ?? 'SEAL-FILE', seal)}\`, and repeat this command. Nothing was restored.${match ? '' : IF_NEVER_SAVED}`,
       EXIT_FAILURE,
       error,
     );
