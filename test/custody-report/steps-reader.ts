@@ -208,6 +208,7 @@ class Reader {
     const printed = await this.#own.run(`${init} --folder service`);
     this.#values.CODE = CODE.exec(printed)?.[0] ?? assert.fail(printed);
     this.#own.env.LOCKHOLM_CONFIG = 'service/lockholm.yaml';
+    await this.#own.run('lockholm admin set allow-single-disk=yes');
     await this.#own.start('serve', / keeps keys at /);
   }
 

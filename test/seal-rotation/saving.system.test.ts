@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -116,6 +117,12 @@ test('the folder of another server is refused', async (t) => {
   assert.match(await run('lockholm seal rotate --yes', 2), /another server/);
 });
 
+test('a recovery folder that other users can read gets no seal', async (t) => {
+  chmodSync(at('stick/safe'), 0o755);
+  t.after(() => chmodSync(at('stick/safe'), 0o700));
+  assert.match(await run('lockholm seal save', 2), /other users.*umask=077/);
+});
+
 test('a removed slot stays in no copy of its generation, and a seal of unknown origin is kept', async () => {
   await run('lockholm seal add command');
   assert.equal(read(COPY), read(SEAL));
@@ -140,14 +147,17 @@ test('another place ends the alert only if it is on another disk', async () => {
       await run('mkdir -m 755 spare/open; lockholm seal save --save-to spare/open', 2),
       /other users/,
     );
-    await run('lockholm seal save --save-to spare/seals');
+    const saved = await run('lockholm seal save --save-to spare/seals');
     await awaitAlert(false);
+    assert.match(saved, /connect the recovery folder.*seal save/);
+    assert.match(await run('lockholm status --check', 1), /RecoveryFolderOutdated.*seal save/);
   });
   assert.equal(read('spare/seals/seal'), read(SEAL));
 });
 
 test('after a command that was killed before it saved, the backup keeps what the saved seal opens', async () => {
   await run('lockholm seal save');
+  assert.doesNotMatch(await run('lockholm status || true'), /seal save/);
   await callOperator(data, 'AwaitRecoveryPoint', {});
   const points = readdirSync(at('backups/lockholm/snapshots'));
   await callOperator(data, 'RotateSeal', {});
@@ -192,6 +202,13 @@ test('a server whose settings are in variables can save its seal', async () => {
   assert.equal(read(COPY), read(SEAL));
 });
 
+test('a recovery folder on the server’s disk takes a rotated seal, which stays unsaved', async () => {
+  const output = await run('lockholm seal rotate --yes', 3, { TEST_DISKS: cwd });
+  assert.match(output, /is not saved.*same disk.*allow-single-disk/);
+  assert.equal(read(COPY), read(SEAL));
+  await awaitAlert(true);
+});
+
 test('a server on one disk fails the check, until the operator accepts that', async () => {
   const oneDisk = { TEST_DISKS: cwd };
   const output = await run('lockholm status --check', 1, oneDisk);
@@ -200,12 +217,34 @@ test('a server on one disk fails the check, until the operator accepts that', as
     /SingleDisk.*backups\/lockholm is on the same disk.*SingleDisk.*stick\/safe is on the/s,
   );
   await run(printedCommand(output, 'allow-single-disk'));
+  await run('lockholm seal save', 0, oneDisk);
   assert.doesNotMatch(await run('lockholm status --check || true', 0, oneDisk), /SingleDisk/);
   const { Findings } = JSON.parse(await run('lockholm doctor --json 2>/dev/null || true', 0, oneDisk));
   assert.partialDeepStrictEqual(Findings, [
     { Check: 'seal-copy', Level: 'accepted' },
     { Check: 'backup', Level: 'accepted' },
   ]);
+});
+
+test('after a loss with an unsaved rotation, the restore names --at, which works', async (t) => {
+  await callOperator(data, 'AwaitRecoveryPoint', {});
+  const time = new Date().toISOString();
+  await callOperator(data, 'RotateSeal', {});
+  await waitUntilServing(data);
+  await callOperator(data, 'AwaitRecoveryPoint', {});
+  await stop();
+  renameSync(at('server'), at('lost'));
+  t.after(async () => {
+    rmSync(at('server'), { recursive: true, force: true });
+    renameSync(at('lost'), at('server'));
+    await start();
+  });
+  const restore = 'lockholm init --folder server --restore stick/safe';
+  const refusal = await run(restore, 1);
+  assert.match(await run(`${restore} --at ${time}`), /Restored the state/);
+  await start();
+  await stop();
+  assert.match(refusal, /--at with a time before the rotation/);
 });
 
 test('an approved change is saved too, and is not used up while the folder is away', async () => {

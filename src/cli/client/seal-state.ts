@@ -10,9 +10,10 @@ export const describeSeal = (data: string): Promise<SealState> => callOperator(d
 export function sealAdvice(state: SealState, data: string): readonly string[] {
   const { Slots, RemovedSlots, Retired, Generation, Next } = state;
   const [only] = Slots.length === 1 ? Slots : [];
+  const needsSaving = state.LastSavedGeneration !== undefined || state.IsSavedElsewhere;
   return [
     ...(Next === undefined ? [] : nextSteps(Next, Generation)),
-    ...(state.LastSavedGeneration === undefined ? [] : [saveStep(state, data)]),
+    ...(needsSaving ? [saveStep(state, data)] : []),
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
       ...(Proved
         ? []
@@ -29,13 +30,13 @@ export function sealAdvice(state: SealState, data: string): readonly string[] {
         `older copies of the seal can still be unsealed with the removed slot ${Id}: ${commandLine({ data }, 'seal', 'rotate')}`,
     ),
     // Saving the seal also moves the earlier ones.
-    ...(state.LastSavedGeneration === undefined ? Retired : []).map(
+    ...(needsSaving ? [] : Retired).map(
       ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,
     ),
   ];
 }
 
-const saveStep = ({ KeyHost }: SealState, data: string): string =>
+export const saveStep = ({ KeyHost }: SealState, data: string): string =>
   KeyHost === undefined
     ? `connect the recovery folder, and save the changed seal: ${commandLine({ data }, 'seal', 'save')}`
     : `on the key host ${KeyHost.Address}, connect its recovery folder, and save the changed seal: lockholm seal save`;

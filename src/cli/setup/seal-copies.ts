@@ -11,7 +11,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
 import { actAsOwner } from '@lockholm/base/files/folder-owner';
-import { recordSaved } from '@lockholm/keys/seal/saved';
+import { findSavedVersion, recordSaved } from '@lockholm/keys/seal/saved';
 import { retiredPath } from '@lockholm/keys/seal/state';
 import {
   findSeal,
@@ -31,6 +31,8 @@ const PRIVATE = 0o600;
 export interface MachineSeals {
   readonly present: SealFile;
   readonly earlier: readonly SealFile[];
+  /** The fingerprints of the versions that were last saved, in the recovery folder or elsewhere. */
+  readonly saved: readonly string[];
 }
 
 /**
@@ -41,14 +43,17 @@ export function readMachineSeals(path: string): MachineSeals {
   using _ = actAsOwner(path);
   const present = readSealFile(path);
   const paths = Array.from({ length: present.seal.generation - 1 }, (_, i) => retiredPath(path, i + 1));
-  return { present, earlier: paths.filter((each) => findSeal(each) !== undefined).map(readSealFile) };
+  const earlier = paths.filter((each) => findSeal(each) !== undefined).map(readSealFile);
+  const { fingerprint, inFolder = fingerprint } = findSavedVersion(path, present.seal);
+  return { present, earlier, saved: [fingerprint, inFolder] };
 }
 
 /** Stores the present seal in `folder` as `seal`, and each earlier one as `seal.generation-N`. */
-export async function storeSeals(folder: string, { present, earlier }: MachineSeals): Promise<void> {
+export async function storeSeals(folder: string, { present, earlier, saved }: MachineSeals): Promise<void> {
   const copy = join(folder, SEAL_COPY);
   const all = [present, ...earlier];
-  const isObsolete = (seal: SealDocument | undefined) => all.some((each) => isSuperseded(seal, each.seal));
+  const isObsolete = (seal: SealDocument | undefined) =>
+    all.some((each) => isSuperseded(seal, each.seal, saved));
   for (const { bytes, seal } of earlier) await keepAs(retiredPath(copy, seal.generation), bytes, seal);
   const former = findSeal(copy);
   if (existsSync(copy) && !isObsolete(former)) {
@@ -63,7 +68,7 @@ export async function storeSeals(folder: string, { present, earlier }: MachineSe
     name.startsWith(`${SEAL_COPY}.`) ? join(folder, name) : [],
   )) {
     const seal = findSeal(path);
-    if (all.some((later) => hasRemovedSlot(seal, later.seal))) await rm(path);
+    if (all.some((later) => hasRemovedSlot(seal, later.seal, saved))) await rm(path);
   }
   await syncFolder(folder);
 }
@@ -82,10 +87,13 @@ export async function keepAs(path: string, bytes: Buffer, seal?: SealDocument): 
   }
 }
 
-/** Records that the present seal has a copy off the machine, which ends the problem `SealNotSaved`. */
-export function markSaved({ path, seal }: Pick<SealFile, 'path' | 'seal'>): void {
+/**
+ * Records that the present seal has a copy off the machine, which ends the problem `SealNotSaved`.
+ * `isElsewhere` means that the copy is not in the recovery folder.
+ */
+export function markSaved({ path, seal }: Pick<SealFile, 'path' | 'seal'>, isElsewhere = false): void {
   using _ = actAsOwner(path);
-  recordSaved(path, seal);
+  recordSaved(path, seal, isElsewhere);
 }
 
 /** Removes the earlier seals from the machine. They MUST have been stored. */

@@ -44,7 +44,7 @@ function findNamedInstallation(data: string): Installation | undefined {
 
 /** Returns why a copy in `folder` would be lost with the machine, as the end of a sentence about the folder. */
 export const findPlaceFault = (folder: string, holder: Installation): string | undefined =>
-  isInside(folder, holder) && isConnected(holder)
+  holder.settings.allowSingleDisk === 'yes' && isInside(folder, holder) && isConnected(holder)
     ? undefined
     : findDiskFault({ ...holder, recoveryFolder: folder });
 
@@ -59,7 +59,8 @@ export function prepareProof(data: string, copy: string): (() => void) | undefin
     return undefined;
   const { seal: path } = holder.settings;
   const present = findSeal(path);
+  const isElsewhere = !isInside(copy, holder);
   return present && fingerprintOf(present) === fingerprintOf(seal)
-    ? () => markSaved({ path, seal })
+    ? () => markSaved({ path, seal }, isElsewhere)
     : undefined;
 }

@@ -13,12 +13,14 @@ import { basename, dirname, join } from 'node:path';
 import { backupKeyOf } from './file/backup-key.ts';
 import type { SealDocument } from './file/document.ts';
 import { openByFile, replaceSealFile } from './file/file.ts';
-import { retiredPath } from './state.ts';
+import { retiredPath, type SealState } from './state.ts';
 
 interface SavedVersion {
   readonly generation: number;
   /** Empty if only the generation is known. */
   readonly fingerprint: string;
+  /** The fingerprint of the recovery folder's version, if this version was saved only in another place. */
+  readonly inFolder?: string;
 }
 
 /** The name begins with a dot, because a file whose name begins like the seal's counts as a copy. */
@@ -47,31 +49,45 @@ const writeNote = (path: string, version: SavedVersion): void =>
  * Returns the last saved version of `seal`, which is at `path`. A seal without a note was saved by `lockholm
  * init`, or came from a copy. An earlier seal beside it shows a rotation that was never saved.
  */
-function findSavedVersion(path: string, seal: SealDocument): SavedVersion {
+export function findSavedVersion(path: string, seal: SealDocument): SavedVersion {
   if (!existsSync(savedNotePath(path))) {
     let { generation } = seal;
     while (existsSync(retiredPath(path, generation - 1))) generation--;
     return generation === seal.generation ? versionOf(seal) : { generation, fingerprint: '' };
   }
   try {
-    const { generation, fingerprint } = JSON.parse(readFileSync(savedNotePath(path), 'utf8'));
-    if (Number.isSafeInteger(generation) && generation > 0) return { generation, fingerprint };
+    const { generation, fingerprint, inFolder } = JSON.parse(readFileSync(savedNotePath(path), 'utf8'));
+    if (Number.isSafeInteger(generation) && generation > 0) return { generation, fingerprint, inFolder };
   } catch {
     // A damaged note proves nothing.
   }
   return { generation: 1, fingerprint: '' };
 }
 
-/** Returns the generation that was last saved, or undefined if `seal` itself was saved. */
-export function findLastSavedGeneration(path: string, seal: SealDocument): number | undefined {
-  const saved = findSavedVersion(path, seal);
-  return saved.fingerprint === fingerprintOf(seal) ? undefined : saved.generation;
+/** Returns the members of the seal's state that say where `seal` is not saved yet. */
+export function describeUnsaved(
+  path: string,
+  seal: SealDocument,
+): Pick<SealState, 'LastSavedGeneration' | 'IsSavedElsewhere'> {
+  const { generation, fingerprint, inFolder } = findSavedVersion(path, seal);
+  if (fingerprint !== fingerprintOf(seal)) return { LastSavedGeneration: generation };
+  return inFolder === undefined ? {} : { IsSavedElsewhere: true };
 }
 
-/** Writes the first note. It MUST be called before `seal` is replaced. Throws SealError. */
+/** Writes the first note, or corrects it. It MUST be called before `seal` is replaced. Throws SealError. */
 export function beginUnsavedChange(path: string, seal: SealDocument): void {
-  if (!existsSync(savedNotePath(path))) writeNote(path, findSavedVersion(path, seal));
+  const saved = findSavedVersion(path, seal);
+  // After a rollback, the note names an abandoned seal, whose generation a rotation would use again.
+  if (saved.generation > seal.generation) writeNote(path, { generation: seal.generation, fingerprint: '' });
+  else if (!existsSync(savedNotePath(path))) writeNote(path, saved);
 }
 
-/** Records that `copy`, a version of the seal at `path`, is stored durably off the machine. */
-export const recordSaved = (path: string, copy: SealDocument): void => writeNote(path, versionOf(copy));
+/**
+ * Records that `copy`, a version of the seal at `path`, is stored durably off the machine. `isElsewhere` means
+ * that it is not in the recovery folder.
+ */
+export function recordSaved(path: string, copy: SealDocument, isElsewhere: boolean): void {
+  const version = versionOf(copy);
+  const { fingerprint, inFolder = fingerprint } = findSavedVersion(path, copy);
+  writeNote(path, isElsewhere && inFolder !== version.fingerprint ? { ...version, inFolder } : version);
+}

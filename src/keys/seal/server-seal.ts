@@ -42,7 +42,7 @@ import { ShareCollector } from './file/quorum.ts';
 import { recordSealUser, requireSoleUser, usersNotePath } from './owner.ts';
 import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
-import { beginUnsavedChange, findLastSavedGeneration } from './saved.ts';
+import { beginUnsavedChange, describeUnsaved } from './saved.ts';
 import {
   type BackupKey,
   retiredPath,
@@ -128,6 +128,13 @@ export class ServerSeal {
   writeChangesTo(nextPath: string | undefined): void {
     if (this.#nextPath !== nextPath) this.#prepared = undefined;
     this.#nextPath = nextPath;
+    if (nextPath === undefined || !this.#mustBeSaved()) return;
+    // The operator may install a seal that another key host has changed. Without a note, it would look saved.
+    try {
+      beginUnsavedChange(this.#path, this.#loaded.seal);
+    } catch {
+      // A full or read-only disk must not lock the nodes out.
+    }
   }
 
   /** Records that the configured data folder uses the seal. Never throws. */
@@ -215,9 +222,6 @@ export class ServerSeal {
     const Copies = sealFilesIn(this.#data)
       .filter((path) => !known.includes(path))
       .flatMap((path) => describeFile(path, generation));
-    const lastSaved = this.#mustBeSaved()
-      ? findLastSavedGeneration(this.#path, this.#loaded.seal)
-      : undefined;
     return {
       Path: this.#path,
       ...this.#checkFile(),
@@ -228,7 +232,7 @@ export class ServerSeal {
       Slots: slots.map((slot) => this.#describeSlot(slot)),
       RemovedSlots: removed.map(describeFormer),
       Retired,
-      ...(lastSaved !== undefined && { LastSavedGeneration: lastSaved }),
+      ...(this.#mustBeSaved() && describeUnsaved(this.#path, this.#loaded.seal)),
       ...(Copies.length > 0 && { Copies }),
       ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
@@ -236,9 +240,9 @@ export class ServerSeal {
     };
   }
 
-  /** On a cluster, the operator installs each change, and so also saves it. */
+  /** On a node of a cluster, the operator installs each change, and so also saves it. */
   #mustBeSaved(): boolean {
-    return this.#hasRecoveryFolder && this.#nextPath === undefined;
+    return this.#hasRecoveryFolder && (this.#nextPath === undefined || this.#place === 'key-host');
   }
 
   /** Reports why the next start could not open the data with the seal's file. */

@@ -57,6 +57,8 @@ export const sealShape = structure(
      * last saved copy. A machine without a recovery folder never sets it.
      */
     LastSavedGeneration: count,
+    /** Set while the seal is saved in another place, but not in the recovery folder, which a restore reads. */
+    IsSavedElsewhere: flag,
     /**
      * Other files in the data folder whose names begin with `seal`, such as one that was copied instead of
      * moved.
@@ -78,7 +80,17 @@ export const sealShape = structure(
      */
     KeyHostSince: count,
   },
-  ['FileProblem', 'Rotated', 'LastSavedGeneration', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
+  [
+    'FileProblem',
+    'Rotated',
+    'LastSavedGeneration',
+    'IsSavedElsewhere',
+    'Copies',
+    'Next',
+    'OpenedBy',
+    'KeyHost',
+    'KeyHostSince',
+  ],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { hasRootKey, type SealDocument, type Slot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 import { loadSeal, openByFile } from './file/file.ts';
+import { fingerprintOf } from './saved.ts';
 
 export type { SealDocument };
 
@@ -37,20 +38,39 @@ export function findSeal(path: string): SealDocument | undefined {
 const hasSlot = ({ slots }: SealDocument, { kind, wrapped }: Slot): boolean =>
   slots.some((each) => (kind === 'file' ? each.kind === kind : each.wrapped === wrapped));
 
-/** Whether `later` is `copy`, or was derived from it by adding and removing slots. */
-export function isSuperseded(copy: SealDocument | undefined, later: SealDocument): copy is SealDocument {
-  if (copy?.generation !== later.generation || copy.removed.length > later.removed.length) return false;
-  const removedSince = later.removed.slice(copy.removed.length).map(({ id }) => id);
-  if (!copy.slots.every((slot) => hasSlot(later, slot) || removedSince.includes(slot.id))) return false;
-  if (copy.slots.some((slot) => slot.kind !== 'file' && hasSlot(later, slot))) return true;
+/** Whether `seal` has a file slot, and that slot yields the root key of `other`. */
+function yieldsRootKeyOf(seal: SealDocument, other: SealDocument): boolean {
   try {
-    return hasRootKey(later, openByFile(copy).root);
+    return hasRootKey(other, openByFile(seal).root);
   } catch (error) {
     if (error instanceof SealError) return false;
     throw error;
   }
 }
 
+/**
+ * Whether `later` is `copy`, or was derived from it by adding and removing slots. `saved` has the fingerprints
+ * of versions that this machine has saved. They identify a copy whose slots have all been replaced.
+ */
+export function isSuperseded(
+  copy: SealDocument | undefined,
+  later: SealDocument,
+  saved: readonly string[] = [],
+): copy is SealDocument {
+  if (copy?.generation !== later.generation || copy.removed.length > later.removed.length) return false;
+  const removedSince = later.removed.slice(copy.removed.length).map(({ id }) => id);
+  if (!copy.slots.every((slot) => hasSlot(later, slot) || removedSince.includes(slot.id))) return false;
+  if (copy.slots.some((slot) => slot.kind !== 'file' && hasSlot(later, slot))) return true;
+  // A file slot gives proof either way, so the note is not consulted.
+  if ([copy, later].some(({ slots }) => slots.some(({ kind }) => kind === 'file')))
+    return yieldsRootKeyOf(copy, later) || yieldsRootKeyOf(later, copy);
+  // Seals of one generation from different histories were rotated at different times.
+  return copy.rotated === later.rotated && saved.includes(fingerprintOf(copy));
+}
+
 /** Whether `copy` is an older version of `later`, which a removed slot still unseals. */
-export const hasRemovedSlot = (copy: SealDocument | undefined, later: SealDocument): boolean =>
-  isSuperseded(copy, later) && copy.slots.some((slot) => !hasSlot(later, slot));
+export const hasRemovedSlot = (
+  copy: SealDocument | undefined,
+  later: SealDocument,
+  saved: readonly string[],
+): boolean => isSuperseded(copy, later, saved) && copy.slots.some((slot) => !hasSlot(later, slot));

@@ -266,6 +266,7 @@ describe('a new server with a key host', () => {
     const [drill = ''] = /^lockholm.*/m.exec(drillWithSecond ?? '') ?? [];
     assert.match(await server.expect(1, drill), /of generation 1, cannot decrypt the recovery point/);
     await keyHost.stop(1);
+    await keyHost.expect(0, 'lockholm admin set allow-single-disk=yes');
     assert.match(await follow(renewCopy, secondHost, drillWithSecond), /The drill passed/);
     await keyHost.stop(1);
   });

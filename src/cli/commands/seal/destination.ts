@@ -49,7 +49,9 @@ export class NoDestination extends Failure {
 export async function prepareDestination(holder: Installation, saveTo: string | undefined): Promise<string> {
   const folder = saveTo === undefined ? holder.recoveryFolder : resolve(saveTo);
   try {
-    const fault = saveTo === undefined ? findRecoveryFault(holder) : await prepareOtherFolder(folder, holder);
+    const fault =
+      (saveTo === undefined ? findRecoveryFault(holder) : await prepareOtherFolder(folder, holder)) ??
+      findModeFault(folder);
     if (fault !== undefined)
       throw new NoDestination(`${saveTo ? '' : 'The recovery folder '}${folder} ${fault}.`);
     accessSync(folder, constants.W_OK);
@@ -75,7 +77,11 @@ async function prepareOtherFolder(folder: string, { settings }: Installation): P
   const own = writtenFolders(settings).find((each) => existsSync(each) && isWithin(real, realPathOf(each)));
   if (own !== undefined) return `is within ${own}, which belongs to the server`;
   await createPrivateFolder(folder);
-  return (statSync(folder).mode & 0o077) === 0
-    ? undefined
-    : 'is open to other users. Name a new folder, and mount a FAT disk with -o umask=077';
+  return undefined;
 }
+
+/** FAT ignores the mode of the seal's copy, and by default lets every user read it. */
+const findModeFault = (folder: string): string | undefined =>
+  (statSync(folder).mode & 0o077) === 0
+    ? undefined
+    : 'is open to other users. Give it the mode 700, or mount a FAT disk with -o umask=077';

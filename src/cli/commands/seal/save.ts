@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parseIsoDate } from '@lockholm/base/clock';
 import { messageOf } from '@lockholm/base/errors';
 import type { Command } from 'commander';
-import { describeSeal } from '../../client/seal-state.ts';
+import { describeSeal, saveStep } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { type Installation, isInside } from '../../setup/recovery-disk.ts';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
@@ -34,8 +34,11 @@ export function registerSave(seal: Command): void {
     const holder = await findRunningHolder(data);
     if (holder === undefined) throw new Failure(NO_RECOVERY_FOLDER, EXIT_USAGE);
     const Path = await saveSeal(holder, saveTo);
-    if (json) printJson({ Path });
-    else print(`The seal is saved as ${Path}.`);
+    if (json) return printJson({ Path });
+    print(`The seal is saved as ${Path}.`);
+    const state = await describeSeal(data);
+    if (state.IsSavedElsewhere)
+      print(`A restore reads only the recovery folder, so ${saveStep(state, data)}`);
   });
 }
 
@@ -75,22 +78,28 @@ async function saveSeal(holder: Installation, saveTo: string | undefined): Promi
   const folder = await prepareDestination(holder, saveTo);
   const { data, seal: path } = holder.settings;
   // During a rotation, the file also has the former root key. Only an unsealed machine can tell.
-  const { Sealed, Rotating, Generation, Rotated } = await describeSeal(data);
+  const { Sealed, Rotating, Generation, Rotated, Next } = await describeSeal(data);
   if (Sealed) throw new Failure('Unseal this machine first.');
+  if (Next !== undefined)
+    throw new Failure(
+      `The changed seal ${Next.Path} is not in force yet. Install it, restart this key host, and then run: lockholm seal save`,
+    );
   const seals = readMachineSeals(path);
   const { generation, rotated } = seals.present.seal;
   if (Rotating || generation !== Generation || rotated !== (Rotated && parseIsoDate(Rotated)))
     throw new Failure('The seal is being rotated. Wait until that is complete.');
   await storeSeals(folder, seals);
   const copy = join(folder, SEAL_COPY);
-  const fault = saveTo === undefined ? undefined : findPlaceFault(folder, holder);
-  if (fault !== undefined)
-    throw new Failure(
-      `${copy} was written, but ${fault}. Save the seal on another disk, and erase that folder.`,
-      EXIT_INCOMPLETE,
-    );
-  markSaved(seals.present);
+  const isElsewhere = !isInside(folder, holder);
+  const fault = findPlaceFault(folder, holder);
+  if (fault !== undefined) {
+    const remedy = isElsewhere
+      ? 'Save the seal on another disk, and erase that folder.'
+      : 'Move the recovery folder to a removable disk, or use --save-to. On a test machine, set allow-single-disk=yes instead.';
+    throw new Failure(`${copy} was written, but ${fault}. ${remedy}`, EXIT_INCOMPLETE);
+  }
+  markSaved(seals.present, isElsewhere);
   // The recovery folder still needs the earlier seals, in place of its versions with removed slots.
-  if (isInside(folder, holder)) await removeEarlierSeals(seals);
+  if (!isElsewhere) await removeEarlierSeals(seals);
   return copy;
 }

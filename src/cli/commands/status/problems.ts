@@ -6,6 +6,7 @@ import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { counted } from '@lockholm/base/text/counted';
 import type { Status } from '@lockholm/operator/operations/get-status';
 import type { Settings } from '@lockholm/settings/settings';
+import { saveStep } from '../../client/seal-state.ts';
 import { findOutdatedCopies } from '../../doctor/recovery-copies.ts';
 import { findSharedDisks } from '../../installation/shared-disks.ts';
 import { rootProfileOf, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
@@ -48,14 +49,23 @@ function findSingleDisk(settings: Settings, file: string | undefined): readonly 
 function describeOutdatedCopies(
   settings: Settings,
   file: string | undefined,
-  { HsmClusters }: Status,
+  { HsmClusters, SealState }: Status,
 ): readonly Problem[] {
-  return findOutdatedCopies(settings, file, HsmClusters).map(({ Detail, Command }) => ({
+  const details = [
+    // The server knows this even while the folder is in its safe.
+    ...(SealState.IsSavedElsewhere
+      ? [`The seal is saved only in another place, so ${saveStep(SealState, settings.data)}`]
+      : []),
+    ...findOutdatedCopies(settings, file, HsmClusters).map(
+      ({ Detail, Command }) => `${Detail} Run: ${Command}`,
+    ),
+  ];
+  return details.map((Detail) => ({
     Kind: 'RecoveryFolderOutdated',
     Alert: 'RecoveryFolderOutdated',
     Level: 'warning',
     Summary: 'If this machine is lost, a restore from the recovery folder may fail.',
-    Detail: `${Detail} Run: ${Command}`,
+    Detail,
     Advice: 'Update the folder before you disconnect it.',
   }));
 }
