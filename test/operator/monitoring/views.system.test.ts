@@ -101,6 +101,8 @@ test('a backup on the data’s disk, and an account that is not secured after a 
   assert.ok((await list(administrator)).Problems.some(({ Kind }) => Kind === 'KeysNotBackedUp'));
   const { code, stderr } = await lockholm(['seal', 'rotate', '--stolen', '--yes', '--data', data]);
   assert.ok(code === 0 || code === 3, stderr);
-  await waitFor('the theft', async () => kindsIn(await list()).includes('AccountNotSecured'));
+  // The rotation restarts the API process, which then listens on another port.
+  await site.use('data');
+  assert.ok(kindsIn(await list()).includes('AccountNotSecured'));
   assert.match((await lockholm(['status', '--data', data])).stdout, /^status +CRITICAL/);
 });
