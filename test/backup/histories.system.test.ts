@@ -42,6 +42,6 @@ test('a rollback stops the old server, and keeps its last state until the operat
 
   await goBack(site, Date.parse(time));
   assert.equal(succeeded(await s3('GET', '/files/later')), 'only in the abandoned history');
-  await run('backup', 'delete', id, '--yes');
+  assert.match(await run('backup', 'delete', id, '--yes'), /no longer keeps/);
   await assert.rejects(site.restore('gone', Date.parse(time)), /has no recovery point up to/);
 });

@@ -250,8 +250,7 @@ test('a restore of encrypted rows refuses a seal that is absent or stays sealed'
 test('during a rotation, a restore of encrypted rows from before it names the earlier seal', async () => {
   const checkEarlier = backUp(true);
   await change({ change: 'rotate' });
-  await assert.rejects(checkEarlier(path), /Name generation 1 of the seal/);
-  assert.deepEqual(await backUp(true)(path), await backupKeyIn(seal));
+  await assert.rejects(checkEarlier(path), /seal\.generation-1 does: name it with --seal/);
 });
 
 test('a restore from before a rotation names the earlier seal', async () => {

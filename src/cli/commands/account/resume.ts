@@ -91,10 +91,10 @@ async function previewResume(data: string, AccountId: string): Promise<ResumeFac
 }
 
 /** Yields the lines that describe the calls made after the restored time, which the restore has undone. */
-async function* laterCalls(
+export async function* laterCalls(
   data: string,
   id: string,
-  { SuspendedEarlier }: ResumeFacts,
+  { SuspendedEarlier }: Partial<ResumeFacts> = {},
 ): AsyncGenerator<string> {
   await using file = await open(laterCallsPath(data)).catch(ignoreMissing);
   if (file === undefined || SuspendedEarlier) {

@@ -25,11 +25,12 @@ export function registerDelete(backup: Command): void {
       );
     const deleted = await callOperator(data, 'DeleteBackup', input);
     if (json) printJson(deleted);
-    else
+    else if (gone === true) print(`Backup ${id} is recorded as gone.`);
+    else if (deleted.Kind === 'abandoned')
       print(
-        gone === true
-          ? `Backup ${id} is recorded as gone.`
-          : `Backup ${id} was removed from ${deleted.Path}.`,
+        `The repository no longer keeps ${id}. If its recovery points are within the retention period, they stay until they expire.\n` +
+          'To erase them now, with all other earlier points: lockholm backup prune --now',
       );
+    else print(`Backup ${id} was removed from ${deleted.Path}.`);
   });
 }

@@ -27,7 +27,7 @@ export function registerList(backup: Command): void {
     printIncomplete(listed.Backups);
     for (const { BackupId, Created } of listed.Backups.filter(isPlaceholder))
       print(
-        `\nThis server was restored to ${Created}, and has no record of the old server's later backups.\n` +
+        `\nThis server was restored to ${Created}, and has no record of any on-demand backup or other repository that the old server wrote later.\n` +
           'If init --restore has changed the repository, the file "repositories" in the recovery folder lists them all.\n' +
           `If none is left: lockholm backup delete ${BackupId} --gone --data ${quoteForShell(data)}`,
       );

@@ -15,7 +15,7 @@ import type { Step, StepOptions } from '../../restore/step.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { ask, askYesOrNo, terminal } from '../../terminal/prompt.ts';
-import { describePreview } from '../account/resume.ts';
+import { describePreview, laterCalls } from '../account/resume.ts';
 
 type Described = OperatorOutput<'DescribeRecovery'>;
 type Recovery = { readonly [Name in keyof Described]-?: NonNullable<Described[Name]> };
@@ -107,6 +107,11 @@ async function askForOutcome(
     return (await askYesOrNo('Promote this server? Type yes: ', ''))
       ? 'up-to-date'
       : Promise.reject(unchanged);
+  // The answer depends on these calls.
+  for (const id of restore.IsRollback ? await findResumable(data) : []) {
+    printNotice(`Account ${id}:`);
+    for await (const line of laterCalls(data, id)) printNotice(printable(line));
+  }
   const outcomes = new Map<string, Outcome>([
     ['no', IsContinued && !restore.IsRollback ? 'up-to-date' : 'resume'],
     ['yes', 'review'],

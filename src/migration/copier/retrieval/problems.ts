@@ -7,7 +7,7 @@ const advice = {
   exists: 'These objects exist, and are left as they are. To replace them, add --overwrite.',
   'below-newer':
     'These objects lack older versions that an earlier run left out. To add those, and the newest once more, add --overwrite.',
-  refused: `The profile may not read these versions under their old names and keys, or may not write them. If it should, allow that (docs/reference/backup.md#required-permissions). ${AGAIN}`,
+  refused: `The profile may not read these versions under their old names and keys, or may not write them. If it should, allow that (docs/reference/backup.md#required-permissions). ${AGAIN} If the server no longer has their KMS key, see docs/reference/backup.md#copy-data-out-of-a-restored-server.`,
   'key-unusable': `The KMS key of these versions is disabled, about to be deleted, or lacks its material. Enable it, or import the material. ${AGAIN}`,
   'key-deleted': 'The KMS key or the key material of these versions was deleted, and does not come back.',
   'key-store': `The key store of these versions is locked, disconnected or unreachable, or their KMS key is about to be deleted. Make the key usable. ${AGAIN}`,
