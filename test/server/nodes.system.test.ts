@@ -111,7 +111,8 @@ test('without the database, calls get 503 and readiness fails, until it is back'
   const admin = (await callOperator(a.data, 'GetStatus', {})).AdminEndpoint;
   const run = (...args: readonly string[]) => lockholm([...args, '--data', a.data]);
   const { stdout } = await run('status', '--details');
-  assert.match(stdout, /^database +postgres:\S+\n.* free of 1\.0 TiB$/m);
+  assert.match(stdout, /^database +postgres:\S+$/m);
+  assert.match(stdout, / free of 1\.0 TiB: (?:database|store)$/m);
   assert(!stdout.includes(POSTGRES_PASSWORD));
   await postgres.stop('immediate');
   await assert.rejects(

@@ -17,12 +17,7 @@ type StatusLine = readonly [name: string, ...lines: string[]];
 export const mainFacts = (status: Status, hasDetails: boolean): readonly StatusLine[] => [
   ['backup', ...backupText(status)],
   ['last drill', ...drillText(status)],
-  [
-    'disks',
-    ...status.Disks.map(
-      ({ Id, FreeBytes, Bytes }) => `${Id}: ${readableSize(FreeBytes)} free of ${readableSize(Bytes)}`,
-    ),
-  ],
+  ['disks', ...disksText(status)],
   ['key stores', ...keyStoresText(status)],
   // The advice for a problem of the HSMs refers to these lines.
   [
@@ -66,6 +61,15 @@ export const detailedFacts = (status: Status, data: string): readonly StatusLine
 
 const withAge = (time: string, seconds = Math.max(0, Date.now() - Date.parse(time)) / 1000): string =>
   `${time} (${duration(seconds)} ago)`;
+
+/** Folders with the same space share a line, because they are on one disk. */
+function disksText({ Disks }: Status): readonly string[] {
+  const bySpace = Map.groupBy(
+    Disks,
+    ({ FreeBytes, Bytes }) => `${readableSize(FreeBytes)} free of ${readableSize(Bytes)}`,
+  );
+  return [...bySpace].map(([space, disks]) => `${space}: ${disks.map(({ Id }) => Id).join(', ')}`);
+}
 
 function drillText({ Backup, LastDrill }: Status): readonly string[] {
   if (Backup.Repository === undefined) return [];
