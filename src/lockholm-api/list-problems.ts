@@ -80,8 +80,8 @@ const describe = ({ kind, alert, level, summary, advice }: Problem) => ({
   Count: 1,
 });
 
-const resourceOf = ({ owner }: Problem) =>
-  owner?.id !== undefined && { Resource: owner.id, Region: owner.region };
+const resourceOf = ({ owner, command }: Problem) =>
+  owner?.id !== undefined && { Resource: owner.id, Region: owner.region, Command: command };
 
 /** Returns the findings about the account's own resources. Another tenant's notice is a problem to its owner. */
 const ownerView = (problems: readonly Problem[], account: string): readonly ListedProblem[] =>

@@ -1,4 +1,5 @@
 /** The home page's list of problems, which `lockholm status --profile` prints too. */
+
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
@@ -8,9 +9,11 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { useNavigate } from 'react-router';
 import { counted } from '../../../src/base/text/counted.ts';
+import { runnable } from '../api/command.ts';
 import { type ListedProblem, type ListProblemsResponse, lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
 import { switchRegion, useRegion } from '../api/session.ts';
+import { CodeBlock } from '../components/code.tsx';
 import { Loading } from '../components/loaded.tsx';
 import { Prose } from '../components/prose.tsx';
 import { CheckAgainButton } from '../usability/usability.tsx';
@@ -61,7 +64,7 @@ function Problems({ listed: { Problems: problems, Unchecked, CoversServer }, isC
 }
 
 function ProblemAlert({ problem }: { readonly problem: ListedProblem }) {
-  const { Kind, Level, Summary, Detail, Count, IsNotice, Machine, Resource, Region } = problem;
+  const { Kind, Level, Summary, Detail, Count, IsNotice, Machine, Resource, Region, Command } = problem;
   const machine = Machine === undefined ? '' : ` Act on the machine ${Machine}.`;
   const type = Level === 'warning' ? 'warning' : 'error';
   return (
@@ -77,6 +80,7 @@ function ProblemAlert({ problem }: { readonly problem: ListedProblem }) {
         <div>
           <Advice text={IsNotice ? 'This needs no action from you.' : `${problem.Advice}${machine}`} />
         </div>
+        {Command && <CodeBlock name="command">{runnable(Command)}</CodeBlock>}
       </SpaceBetween>
     </Alert>
   );

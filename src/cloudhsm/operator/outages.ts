@@ -39,6 +39,7 @@ export async function findOutages({ clusters, keyStores, host }: CloudHsm): Prom
     const isLocked = cluster?.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) ?? false;
     return {
       ...findingAbout(resource, `${name} of account ${account}: ${describeFault(fault)}`),
+      command: fault.command,
       cluster,
       isLocked,
     };

@@ -143,10 +143,11 @@ export class Monitor {
     return this.kinds.flatMap((kind) => {
       if (onlyLevel !== undefined && kind.level !== onlyLevel) return [];
       const { owner: _, detect: __, ...text } = kind;
-      return this.#detect(kind).map(({ detail, owner, needsOwner = false, isNotice = false }) => ({
+      return this.#detect(kind).map(({ detail, owner, command, needsOwner = false, isNotice = false }) => ({
         ...text,
         detail,
         owner,
+        command,
         isNotice: isNotice || (needsOwner && this.#tenants.has(owner?.account)),
       }));
     });

@@ -48,6 +48,8 @@ export interface OwnerFinding {
    * nothing of another account, and no path of the server.
    */
   readonly owner?: FindingOwner;
+  /** The owner's command that ends the problem, for the console. `detail` has it too. */
+  readonly command?: string | undefined;
   /**
    * Set if only the owner can fix it, as with locked HSMs. The finding is then a notice, unless the account is
    * the operator's own.
@@ -86,6 +88,7 @@ export interface Problem extends ProblemText {
   /** The detector's description of the problem. */
   readonly detail: string;
   readonly owner?: FindingOwner | undefined;
+  readonly command?: string | undefined;
   /** Whether it is only listed, and so fails no check and raises no alert. */
   readonly isNotice: boolean;
 }

@@ -16,9 +16,10 @@ const listedProblem = structure(
     Machine: doc(text, 'The machine on which to follow the advice. Absent if any client will do.'),
     Resource: doc(text, 'The id of your account’s key store or cluster that has the problem.'),
     Region: doc(text, 'The Region of that resource.'),
+    Command: doc(text, 'The command that ends the problem of that resource.'),
     Key: doc(keyAtRisk, 'A key at risk that your account needs.'),
   },
-  ['Detail', 'Machine', 'Resource', 'Region', 'Key'],
+  ['Detail', 'Machine', 'Resource', 'Region', 'Command', 'Key'],
 );
 export type ListedProblem = ValueOf<typeof listedProblem>;
 
