@@ -178,7 +178,8 @@ test('verify fails if entries are removed although the configuration file sets n
   }
   assert.equal((await verify('audit-retention-days: 1')).code, 0);
   // Entries that expired under an earlier setting do not fail later verifications.
-  assert.equal((await verify()).code, 0);
+  const later = await verify();
+  assert.equal(later.code, 0, later.stderr);
 
   await expire();
   assert.equal((await verify()).code, 3);

@@ -199,7 +199,7 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await waitForHsms('ACTIVE', 'ACTIVE');
   await encrypt();
   await button(page, 'Check again').click();
-  await page.getByText(LOCKED).waitFor({ state: 'detached' });
+  await page.getByText(/HsmsLocked/).waitFor({ state: 'detached' });
 });
 
 test('an auditor with only LockholmAuditAccess is denied nothing on any page, except objects', async (t) => {

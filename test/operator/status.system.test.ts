@@ -55,8 +55,9 @@ test('status reports the processes, locations, uptime and versions', async () =>
     HsmClusters: [],
     KeyStores: [],
     Problems: [],
+    Disks: [],
     LowDisks: [],
-    Backup: { Drill: false, IncompletePoints: 0, NotBackedUp: [], SuspendedAccounts: [] },
+    Backup: { Abandoned: [], Drill: false, IncompletePoints: 0, NotBackedUp: [], SuspendedAccounts: [] },
     Facts: [
       {
         Fact: 'jurisdiction',

@@ -293,7 +293,7 @@ test(
     const data = join(folder, 'restored');
     for (const args of [
       ['create', backup, '--data', server.data],
-      ['restore', backup, '--data', data],
+      ['restore', backup, '--data', data, '--seal', join(server.data, 'seal')],
     ]) {
       const { code, stderr } = await lockholm(['backup', ...args]);
       assert.equal(code, 0, stderr);

@@ -12,7 +12,7 @@ import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 
 const IF_NEVER_SAVED =
-  '\nIf that seal was never saved after a rotation, add --at with a time before the rotation. The seal in the recovery folder then restores that state, and all later changes are lost.';
+  ' If that seal was never saved after a rotation, add --at with a time before the rotation. The seal in the recovery folder then restores that state, and all later changes are lost.';
 
 /** Returns the command that copies a seal. It keeps the replaced one, which older backups need. */
 export const installSealCommand = (from: string, to: string): string =>
