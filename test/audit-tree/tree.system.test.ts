@@ -147,11 +147,10 @@ async function configure(data: string, settings = ''): Promise<readonly string[]
 }
 
 test('verify fails if entries are removed although the configuration file sets no retention', async (t) => {
-  let needed = () => 0;
-  const site = await setUp(t, { journal: { segmentBytes: 1, retentionDays: 1, needed: () => needed() } });
+  // Only `expire` applies the retention, because the node also appends entries on a timer.
+  const site = await setUp(t, { journal: { segmentBytes: 1 } });
   const { journal } = site.node;
   const tree = site.tree();
-  needed = () => tree.needed;
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
   journal.keepFrom(Number.POSITIVE_INFINITY);
   t.mock.method(journal, 'keepFrom', () => undefined);
@@ -161,6 +160,7 @@ test('verify fails if entries are removed although the configuration file sets n
     await tree.publish(0);
     t.mock.timers.tick(3 * 86_400_000);
     for (const _ of [1, 2]) await site.write(1);
+    await journal.expire(1, tree.needed);
     await tree.publish(0);
     assert.ok(journal.first > first);
   };
@@ -178,8 +178,7 @@ test('verify fails if entries are removed although the configuration file sets n
   }
   assert.equal((await verify('audit-retention-days: 1')).code, 0);
   // Entries that expired under an earlier setting do not fail later verifications.
-  const later = await verify();
-  assert.equal(later.code, 0, later.stderr);
+  assert.equal((await verify()).code, 0);
 
   await expire();
   assert.equal((await verify()).code, 3);
