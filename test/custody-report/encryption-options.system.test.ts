@@ -195,7 +195,8 @@ test('the steps to a server on your own machine give the promised level', async 
   const [, ...words] = parseStep(setUp).command.split(' ');
   const init = [...words.map((word) => values[word] ?? word), '--folder', home];
   const extra = ['--admin-listen', '127.0.0.1:0', ...(bucket.ca === null ? [] : ['--objects-ca', bucket.ca])];
-  const { code, stderr } = await lockholm([...init, ...extra], { env: { HOME: folder.path } });
+  const oneDisk = ['--allow-single-disk', 'yes'];
+  const { code, stderr } = await lockholm([...init, ...extra, ...oneDisk], { env: { HOME: folder.path } });
   assert.equal(code, 0, stderr);
   assert.match(start, /^Follow all the steps that lockholm init prints/);
   const args = ['--config', join(home, 'lockholm.yaml'), '--objects', bucket.url];
