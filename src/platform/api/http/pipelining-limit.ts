@@ -8,6 +8,18 @@ import type { Socket } from 'node:net';
 
 const MAX_IN_FLIGHT = 32;
 
+/**
+ * Undoes Node's own defence, which pauses the parser if a request arrives before the previous response counts
+ * as sent. TLS still delivers the records that it has read, so the parser would fail with HPE_PAUSED. On a
+ * busy server, that also hits clients that do not pipeline. Node has no public way to turn the defence off,
+ * so test/platform/api/tls-backpressure.test.ts fails if this private field changes.
+ */
+function keepParsing(socket: Socket & { _paused?: boolean }): void {
+  if (!socket._paused) return;
+  socket._paused = false;
+  socket.resume();
+}
+
 /** Counts a request against its socket until its response closes. */
 export class PipeliningLimit {
   readonly #inFlight = new WeakMap<Socket, number>();
@@ -25,6 +37,7 @@ export class PipeliningLimit {
       return false;
     }
     this.#inFlight.set(socket, count);
+    keepParsing(socket);
     response.once('close', () => this.#inFlight.set(socket, (this.#inFlight.get(socket) ?? 1) - 1));
     if (response.socket === null) response.once('socket', () => process.nextTick(serve));
     else if (socket.writable) serve();
