@@ -57,8 +57,8 @@ export async function rebuildBlock(
 }
 
 /**
- * Returns the block's data according to the backup. A restore regroups the same entries into different
- * blocks, so the backup's block boundaries may differ from the server's.
+ * Returns the block's data according to the backup. A restore by 0.10.0 or earlier regrouped the entries, so
+ * the backup's block boundaries may differ from the server's.
  */
 async function dataOf(blocks: AsyncIterable<JournalBlock>, { first, end }: BlockEvidence) {
   const entries: JournalEntry[] = [];

@@ -1,7 +1,7 @@
 /** The first start after a restore imports the audit log. */
 
 import assert from 'node:assert/strict';
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { leafHash } from '../../src/audit-verifier/log/entry.ts';
@@ -24,12 +24,13 @@ async function setUp(t: TestContext) {
   const { store: database, destroy } = await temporaryStore();
   t.after(destroy);
   const events = Array.from({ length: 6 }, () => event());
-  async function write(all: readonly EncodedEvent[], segments = [0, 2, 4]): Promise<void> {
+  async function write(all: readonly EncodedEvent[], segments = [0, 2, 4], outline?: string): Promise<void> {
     const frames = segments.map((first) =>
       encodeLogFrame({
         first,
         count: 2,
         beginsSegment: true,
+        outline,
         data: encodeBlock(all.slice(first, first + 2)),
       }),
     );
@@ -86,7 +87,7 @@ test('an import that is killed at any step continues, and has each entry once', 
     await runImport();
     assert.deepEqual(await entries(), events.map(text));
     assert.doesNotMatch((await readdir(folder)).join(), /restored/);
-    assert.deepEqual(logged[0], { entries: 0, segment: 1, segments: 3 });
+    assert.deepEqual(logged[0], { entry: 0 });
   }
   assert.ok(steps > 6);
 });
@@ -99,6 +100,15 @@ test('an entry that is not in the tree gets no MAC, and the import continues wit
   await write(events);
   await runImport();
   assert.deepEqual(await entries(), events.map(text));
+});
+
+test('only a verified restore can supply the summary by which searches skip a block', async (t) => {
+  for (const isRestored of [false, true]) {
+    const { folder, events, write, runImport } = await setUp(t);
+    await write(events, undefined, JSON.stringify({ time: 1, summary: [['forged', 1, 1, '']] }));
+    await runImport(undefined, isRestored);
+    assert.equal((await readFile(join(folder, '000000000000.blocks'))).includes('forged'), isRestored);
+  }
 });
 
 test('a missing segment is refused', async (t) => {

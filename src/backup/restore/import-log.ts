@@ -16,15 +16,15 @@ import { listIfExists } from '@lockholm/base/files/missing-files';
 import type { Log } from '@lockholm/base/log';
 import type { TileTree } from '@lockholm/base/tlog/tiles';
 import { type JournalEntry, JournalError } from '@lockholm/platform/audit/contract';
+import { entriesOfBlock, type LogFrame } from '@lockholm/platform/audit/journal/backup-frames';
 import { type LogParts, readHead } from '@lockholm/platform/audit/journal/head';
+import { importLog } from '@lockholm/platform/audit/journal/import';
 import {
   findRestoredLog,
-  listRestoredSegments,
   RESTORED_FRAMES,
   RESTORED_LOG,
-  readRestoredLog,
+  readRestoredFrames,
 } from '@lockholm/platform/audit/journal/restored-log';
-import { importLog } from '@lockholm/platform/audit/journal/transfer';
 
 /** The audit log's Merkle tree, as the database has it. */
 export interface StoredTree {
@@ -47,7 +47,7 @@ export interface JournalImport extends LogParts {
 const RESTORED_FILES = [RESTORED_FRAMES, RESTORED_LOG];
 /** The maximum number of lost entries whose indexes are logged. */
 const MAX_LOGGED_INDEXES = 10;
-const ENTRIES_PER_PROGRESS_LOG = 100_000;
+const PROGRESS_MS = 10_000;
 
 /**
  * Imports the restored files, and deletes them. Does nothing if the folder has no such files. Rejects with
@@ -71,45 +71,53 @@ export async function importJournal(parts: JournalImport): Promise<void> {
   await syncFolder(folder);
 }
 
-/** Streams the files' entries into the journal, and logs the progress and any lost entries. */
+/** Streams the files' frames into the journal. */
 async function importFiles(parts: JournalImport): Promise<void> {
-  const { folder, log, isRestored, openTree } = parts;
+  const { folder, log, isRestored } = parts;
   const restored = await findRestoredLog(folder);
   if (restored === undefined) return;
-  const { name, first } = restored;
-  // Each segment of the log is identified by the index of its first entry.
-  const segments = await listRestoredSegments(folder);
-  const lastSegmentStart = segments.at(-1) ?? first;
-  const storedTree = isRestored ? undefined : await openTree();
+  const frames = isRestored ? readRestoredFrames(folder) : readVerifiedFrames(parts, restored.first);
+  await importLog(parts, { ...restored, frames: withProgress(frames, log) });
+}
 
-  function logProgress({ index }: JournalEntry): void {
-    const imported = index - first;
-    if (imported % ENTRIES_PER_PROGRESS_LOG !== 0) return;
-    const segment = segments.findLastIndex((start) => start <= index) + 1;
-    log.info('the audit log is being imported', { entries: imported, segment, segments: segments.length });
-  }
-
-  async function* readVerifiedEntries(): AsyncGenerator<JournalEntry> {
-    const lostIndexes: number[] = [];
-    let lostCount = 0;
-    for await (const entry of readRestoredLog(folder)) {
-      logProgress(entry);
-      // The files have no MACs. Without this check, the import would give a valid MAC to a forged entry.
-      const outcome = storedTree && (await verifyEntry(storedTree, entry, lastSegmentStart, folder));
-      if (outcome === 'placeholder' || entry.body.length === 0) {
-        lostCount++;
-        if (lostIndexes.length < MAX_LOGGED_INDEXES) lostIndexes.push(entry.index);
-      }
-      yield entry;
+async function* withProgress(frames: AsyncIterable<LogFrame>, log: JournalImport['log']) {
+  let due = 0;
+  for await (const frame of frames) {
+    if (performance.now() >= due) {
+      log.info('the audit log is being imported', { entry: frame.first });
+      due = performance.now() + PROGRESS_MS;
     }
-    if (lostCount > 0)
-      log.warn('entries of the audit log were replaced, or have no body', {
-        count: lostCount,
-        first: lostIndexes,
-      });
+    yield frame;
   }
+}
 
-  await importLog(parts, { name, first, segments, entries: readVerifiedEntries() });
+/**
+ * Yields the frames whose entries match the tree, and logs any lost entries. The files have no MACs. Without
+ * this check, the import would give a valid MAC to a forged entry. The tree does not cover outlines, so they
+ * are dropped.
+ */
+async function* readVerifiedFrames(parts: JournalImport, first: number): AsyncGenerator<LogFrame> {
+  const { folder, log } = parts;
+  const storedTree = await parts.openTree();
+  let lastSegmentStart = first;
+  for await (const frame of readRestoredFrames(folder))
+    if (frame.beginsSegment) lastSegmentStart = frame.first;
+  const lostIndexes: number[] = [];
+  let lostCount = 0;
+  for await (const frame of readRestoredFrames(folder)) {
+    for (const entry of entriesOfBlock(frame).filter(({ index }) => index >= first)) {
+      const outcome = storedTree && (await verifyEntry(storedTree, entry, lastSegmentStart, folder));
+      if (outcome !== 'placeholder' && entry.body.length > 0) continue;
+      lostCount++;
+      if (lostIndexes.length < MAX_LOGGED_INDEXES) lostIndexes.push(entry.index);
+    }
+    yield { ...frame, outline: undefined };
+  }
+  if (lostCount > 0)
+    log.warn('entries of the audit log were replaced, or have no body', {
+      count: lostCount,
+      first: lostIndexes,
+    });
 }
 
 /**

@@ -111,7 +111,7 @@ async function* readBlocks(
     const count = Math.min(block.first + block.count, end) - next;
     if (count === block.count) yield block;
     else {
-      // A restore packs the same entries into other blocks, so a range can begin or end within one.
+      // A restore can pack the same entries into other blocks, so a range can begin or end within one.
       const entries = entriesOfBlock(block).slice(next - block.first, next - block.first + count);
       yield { first: next, count, data: encodeBlock(entries) };
     }

@@ -183,4 +183,6 @@ export interface JournalBlock {
   readonly first: number;
   readonly count: number;
   readonly data: Buffer;
+  /** The JSON of its `BlockOutline`, if its header has a MAC and a summary. */
+  readonly outline?: string | undefined;
 }

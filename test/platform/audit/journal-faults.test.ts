@@ -6,14 +6,19 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import { JournalError } from '../../../src/platform/audit/contract.ts';
 import { batchMac, writerKeys } from '../../../src/platform/audit/journal/batch-mac.ts';
 import { ForkDetector } from '../../../src/platform/audit/journal/fork-detector.ts';
-import { decodeBatch, encodeBatch, type Head } from '../../../src/platform/audit/journal/format.ts';
+import {
+  decodeBatch,
+  encodeBatch,
+  encodeBlock,
+  type Head,
+} from '../../../src/platform/audit/journal/format.ts';
 import { buildBlock, createHead, extendLog, readHead } from '../../../src/platform/audit/journal/head.ts';
+import { importLog } from '../../../src/platform/audit/journal/import.ts';
 import { openLocalStore } from '../../../src/platform/audit/journal/local/store.ts';
 import { filterBatches } from '../../../src/platform/audit/journal/numbering.ts';
 import { PostgresJournalStore } from '../../../src/platform/audit/journal/postgres-store.ts';
 import { LogReader } from '../../../src/platform/audit/journal/reader.ts';
 import type { BlockRow, JournalStore } from '../../../src/platform/audit/journal/store.ts';
-import { importLog } from '../../../src/platform/audit/journal/transfer.ts';
 import { Writer, WriterStates } from '../../../src/platform/audit/journal/writers.ts';
 import type { Store } from '../../../src/platform/database/contract.ts';
 import { withFaults } from '../../support/faults.ts';
@@ -139,8 +144,8 @@ describe('maintenance', () => {
 
   it('stops an import beside another writer, and completes it at the next attempt', async (t) => {
     const parts = await emptyStore(t);
-    const entries = () => ReadableStream.from([{ ...event(), index: 7 }]);
-    const attempt = () => importLog(parts, { name: NODE, first: 7, segments: [7], entries: entries() });
+    const frame = { first: 7, count: 1, beginsSegment: true, data: encodeBlock([event()]) };
+    const attempt = () => importLog(parts, { name: NODE, first: 7, frames: ReadableStream.from([frame]) });
     t.mock.method(parts.store, 'extend', async () => false, { times: 1 });
     await assert.rejects(attempt(), { code: 'unavailable', message: /Another process is writing/ });
     await attempt();

@@ -10,9 +10,11 @@ import { tenantView } from '../../../src/cloudtrail/tenant-view.ts';
 import type { AccountRange, EncodedEvent } from '../../../src/platform/audit/contract.ts';
 import { entryFacts } from '../../../src/platform/audit/entry-facts.ts';
 import { createEncoder } from '../../../src/platform/audit/event.ts';
+import { encodeBlock } from '../../../src/platform/audit/journal/format.ts';
+import { importLog } from '../../../src/platform/audit/journal/import.ts';
 import { BlockJournal } from '../../../src/platform/audit/journal/journal.ts';
 import type { JournalStore } from '../../../src/platform/audit/journal/store.ts';
-import { importLog, snapshotLog } from '../../../src/platform/audit/journal/transfer.ts';
+import { snapshotLog } from '../../../src/platform/audit/journal/transfer.ts';
 import { createFilter } from '../../../src/platform/audit/search/filter.ts';
 import { ignoreConflict } from '../../../src/platform/database/conflict.ts';
 import type { LogBatch, Store } from '../../../src/platform/database/contract.ts';
@@ -239,11 +241,17 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
 
     it('imports entries with their indexes, continues after a failure, and imports only once', async (t) => {
       const entries = events(6).map((each, i) => ({ ...each, index: 7 + i }));
+      const frameOf = (entry: (typeof entries)[number]) => ({
+        first: entry.index,
+        count: 1,
+        beginsSegment: [7, 9, 11].includes(entry.index),
+        data: encodeBlock([entry]),
+      });
       const { journal } = await start(t, async (store) => {
         const attempt = (given: typeof entries) =>
           importLog(
             { store, authenticator },
-            { name: 'old', first: 7, segments: [7, 9, 11], entries: ReadableStream.from(given) },
+            { name: 'old', first: 7, frames: ReadableStream.from(given.map(frameOf)) },
           );
         await assert.rejects(attempt(entries.toSpliced(3, 1)), /Entry 10 is missing/);
         await attempt(entries);

@@ -65,6 +65,9 @@ export interface BlockHeader {
   readonly summary?: BlockSummary | undefined;
 }
 
+/** The fields of a header that describe its events. A backup keeps them, so that a restore need not parse. */
+export type BlockOutline = Pick<BlockHeader, 'time' | 'callsOnly'> & { readonly summary: BlockSummary };
+
 /**
  * What has arrived from one writer: the `next` sequence number, the numbers that may still arrive (`open`),
  * and the count of `stored` batches. `size` and `time` are the journal's size and the time at its last batch.
@@ -199,6 +202,15 @@ export const encodeBlock = (events: readonly LogRecord[]): Buffer =>
 /** Decompresses a block's events. Its digest MUST have been verified. */
 export const decodeBlock = (data: Uint8Array): LogRecord[] =>
   unpackRecords(zstdDecompressSync(data, { maxOutputLength: BLOCK_MAX }), 0);
+
+/** Returns the size of a block's events, if its Zstandard frame states it (RFC 8878, section 3.1.1.1). */
+export function decodedSize(data: Buffer): number | undefined {
+  const descriptor = data[4] ?? 0;
+  const isSingleSegment = (descriptor & 0x20) !== 0;
+  const width = [Number(isSingleSegment), 2, 4][descriptor >> 6];
+  if (!width) return undefined;
+  return data.readUIntLE(isSingleSegment ? 5 : 6, width) + (width === 2 ? 256 : 0);
+}
 
 /** Writes the events from `start` on, and returns their end. */
 function packRecords(events: readonly LogRecord[], bytes: Buffer, start: number): number {

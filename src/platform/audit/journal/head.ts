@@ -96,13 +96,34 @@ export interface Extension {
  * or undefined if the head had changed or the database's reply was lost.
  */
 export async function extendLog(
+  parts: LogParts,
+  stored: StoredHead,
+  { events = [], ...extension }: Extension,
+): Promise<StoredHead | undefined> {
+  const last = events.at(-1);
+  const run = last && {
+    blocks: await buildBlocks(stored.head, events, extension.now),
+    size: stored.head.size + events.length,
+    lastTime: entryTime(last),
+  };
+  return appendBlocks(parts, stored, run, extension);
+}
+
+/** Blocks that continue the head's hash chain, and the fields of the head after the last of them. */
+interface BlockRun extends Pick<Head, 'size' | 'lastTime'> {
+  readonly blocks: readonly Block[];
+}
+
+/** Like `extendLog`, but for blocks that are already built. */
+export async function appendBlocks(
   { store, authenticator }: LogParts,
   { head: before, mac: oldMac }: StoredHead,
-  { events = [], now, changes, taken = [], refused = [], isNewSegment }: Extension,
+  run: BlockRun | undefined,
+  { now, changes, taken = [], refused = [], isNewSegment }: Omit<Extension, 'events'>,
 ): Promise<StoredHead | undefined> {
-  const blocks = await buildBlocks(before, events, now);
+  const blocks = run?.blocks ?? [];
   const isSegmentDue = isNewSegment ?? (store.isSegmentFull || Math.abs(now - before.segmentTime) >= DAY_MS);
-  const head: Head = { ...before, ...changes, ...advanceHead(before, blocks, events, now, isSegmentDue) };
+  const head: Head = { ...before, ...changes, ...(run && advanceHead(before, run, now, isSegmentDue)) };
   const content = Buffer.from(JSON.stringify(head));
   const [mac, macs] = await Promise.all([
     macOf(authenticator, headFacts(content)),
@@ -114,31 +135,21 @@ export async function extendLog(
 }
 
 /** Returns the fields of the head that change when these blocks are appended. */
-function advanceHead(
-  head: Head,
-  blocks: readonly Block[],
-  events: readonly LogRecord[],
-  now: number,
-  isSegmentDue: boolean,
-) {
-  const block = blocks.at(-1);
-  const event = events.at(-1);
-  if (block === undefined || event === undefined) return {};
+function advanceHead(head: Head, { blocks, size, lastTime }: BlockRun, now: number, isSegmentDue: boolean) {
   const isNewSegment = head.size === head.segment || isSegmentDue;
-  const size = head.size + events.length;
   const times = blocks.flatMap(({ accounts }) => accounts);
   const earliest = times.reduce((least, [, time]) => Math.min(least, time), Infinity);
   const latest = times.reduce((most, [, , time]) => Math.max(most, time), -Infinity);
   return {
     size,
     spans: addSpan(head.spans ?? [], [head.size, size, earliest, latest], head.first),
-    last: hash('sha256', block.header),
-    lastTime: entryTime(event),
+    last: hash('sha256', assertDefined(blocks.at(-1), 'block').header),
+    lastTime,
     ...(isNewSegment && { segment: head.size, segmentTime: now }),
   };
 }
 
-type Block = Omit<NewBlock, 'mac'>;
+export type Block = Omit<NewBlock, 'mac'>;
 
 /** Splits events into blocks that continue the head's hash chain. */
 async function buildBlocks(head: Head, events: readonly LogRecord[], now: number): Promise<readonly Block[]> {
@@ -161,12 +172,14 @@ async function buildBlocks(head: Head, events: readonly LogRecord[], now: number
 /**
  * Compresses events into a block without a MAC, and records each account's range of times for searches.
  * `first` is the index of the first event, and `previous` is the hash of the preceding block's header.
+ * `data` saves the compression, if the caller has it.
  */
 export function buildBlock(
   first: number,
   events: readonly LogRecord[],
   previous: string,
   now: number,
+  data = encodeBlock(events),
 ): Block {
   const accounts = new Map<string, [account: string, earliest: number, latest: number]>();
   let latest = now;
@@ -184,7 +197,6 @@ export function buildBlock(
     bytes += recordSize(event);
     hasLockholmEvent ||= facts === undefined ? isOwnEvent(event) : facts.type === 'LockholmEvent';
   }
-  const data = encodeBlock(events);
   const header: BlockHeader = {
     count: events.length,
     digest: hash('sha256', data),

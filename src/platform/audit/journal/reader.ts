@@ -136,11 +136,12 @@ export class LogReader {
    */
   async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
     for await (const { segment, row, header } of this.#verifiedChain(index)) {
-      const { digest, count } = header;
+      const { digest, count, time, callsOnly, summary } = header;
       // `#entriesOf` throws if the block was changed, or if a placeholder block contains anything but lost
       // entries.
       if (row.isLost || hash('sha256', row.data) !== digest) this.#entriesOf(segment, row);
-      yield { first: row.first, count, data: row.data };
+      const outline = summary && !row.isLost ? JSON.stringify({ time, callsOnly, summary }) : undefined;
+      yield { first: row.first, count, data: row.data, outline };
     }
   }
 

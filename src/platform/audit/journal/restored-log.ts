@@ -27,22 +27,15 @@ export async function findRestoredLog(folder: string): Promise<RestoredLog | und
   return text === undefined ? undefined : JSON.parse(text);
 }
 
-async function* readFrames(folder: string): AsyncGenerator<LogFrame> {
+export async function* readRestoredFrames(folder: string): AsyncGenerator<LogFrame> {
   const path = join(folder, RESTORED_FRAMES);
   if (existsSync(path)) yield* readLogFrames(createReadStream(path, { highWaterMark: 1024 * 1024 }));
-}
-
-/** Returns the first index of each segment, a part of the log that expires as a whole. */
-export async function listRestoredSegments(folder: string): Promise<readonly number[]> {
-  const segments: number[] = [];
-  for await (const { first, beginsSegment } of readFrames(folder)) if (beginsSegment) segments.push(first);
-  return segments;
 }
 
 /** Yields the retained entries from `from` on. Rejects with JournalError. */
 export async function* readRestoredLog(folder: string, from = 0): AsyncGenerator<JournalEntry> {
   const start = Math.max(from, (await findRestoredLog(folder))?.first ?? 0);
-  for await (const frame of readFrames(folder))
+  for await (const frame of readRestoredFrames(folder))
     if (frame.first + frame.count > start)
       yield* entriesOfBlock(frame).slice(Math.max(0, start - frame.first));
 }

@@ -1,24 +1,19 @@
 /**
- * Reads a snapshot of the audit log for a backup, and imports an audit log for a restore. Entries keep
- * their indexes and their Merkle leaves.
+ * Reads a snapshot of the audit log for a backup.
  *
  * The *journal* is the log's storage. New events wait in *batches* until they are numbered (given indexes).
  * The *head* records the extent of the numbered entries, which expire in whole *segments*.
  */
 
-import { entryTime } from '@lockholm/audit-verifier/log/entry';
-import { MIB } from '@lockholm/base/lru-cache';
-import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
-import { type LogRecord, recordSize } from './format.ts';
-import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
+import type { JournalEntry, ReadFilter } from '../contract.ts';
+import type { LogRecord } from './format.ts';
+import { type LogParts, readHead, type StoredHead } from './head.ts';
 import { type FilteredPage, filterBatches } from './numbering.ts';
 import { LogReader } from './reader.ts';
 import type { BatchRange, JournalReadSnapshot } from './store.ts';
 import { WriterStates } from './writers.ts';
 
 const EMPTY_RANGE: BatchRange = [1n, 0n];
-/** An import appends about this many bytes of events in each atomic update. */
-const CHUNK_BYTES = 4 * MIB;
 
 /** The journal as it is in one read snapshot of the database. */
 export interface LogSnapshot {
@@ -70,48 +65,4 @@ export async function snapshotLog(
     taken: pages.flatMap(({ taken }) => taken),
     writers,
   };
-}
-
-export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
-  /** The indexes at which segments begin. */
-  readonly segments: readonly number[];
-  /** The entries, in order from `first` on. They MUST be the same in every attempt. */
-  readonly entries: AsyncIterable<JournalEntry>;
-}
-
-/**
- * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after a
- * complete import. Until then the journal cannot be opened. Rejects with JournalError.
- */
-export async function importLog(parts: LogParts, log: ImportedLog): Promise<void> {
-  await createHead(parts, { name: log.name, first: log.first, isImporting: true });
-  let stored: StoredHead = await readHead(parts);
-  if (!stored.head.isImporting) return;
-  const segmentStarts = new Set(log.segments);
-  let events: LogRecord[] = [];
-  let bytes = 0;
-  let now = 0;
-  const flush = async (changes: Extension['changes'] = {}) => {
-    const isNewSegment = segmentStarts.has(stored.head.size);
-    const extended = await extendLog(parts, stored, { events, now, isNewSegment, changes });
-    if (extended === undefined)
-      throw new JournalError('unavailable', 'Another process is writing the audit log.');
-    [stored, events, bytes] = [extended, [], 0];
-  };
-  for await (const entry of log.entries) {
-    // Skip the entries that an interrupted import has stored.
-    if (entry.index < stored.head.size) continue;
-    const expected = stored.head.size + events.length;
-    if (entry.index !== expected)
-      throw new JournalError('corrupt', `Entry ${expected} is missing from the audit log that is imported.`);
-    if (bytes >= CHUNK_BYTES || (bytes > 0 && segmentStarts.has(expected))) await flush();
-    // Use the events' own times instead of the clock, so that the import does not restart their retention
-    // period.
-    now = bytes === 0 ? entryTime(entry) : Math.max(now, entryTime(entry));
-    events.push(entry);
-    bytes += recordSize(entry);
-  }
-  await flush();
-  // Mark the import as complete, now that the head has its final size.
-  await flush({ isImporting: undefined, imported: stored.head.size });
 }

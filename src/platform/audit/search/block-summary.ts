@@ -46,6 +46,15 @@ export function mayMatch(summary: BlockSummary, { account, since, until, terms =
 }
 
 /**
+ * Returns the times of each account's events in a block. Returns undefined if there is a hidden section,
+ * because it does not say whose events it has.
+ */
+export function accountsOf(summary: BlockSummary): [string, number, number][] | undefined {
+  if (summary.some(([owner]) => owner === HIDDEN)) return undefined;
+  return summary.map(([account, earliest, latest]) => [account, earliest, latest]);
+}
+
+/**
  * Whether no search can miss one of these events because of the summary. Events whose body was erased are not
  * checked, because their terms can no longer be computed.
  */
