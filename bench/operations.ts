@@ -12,6 +12,7 @@ import { jobRows } from './rows/jobs.ts';
 import { keyRows } from './rows/keys.ts';
 import { listingRows } from './rows/listing.ts';
 import { objectRows } from './rows/objects.ts';
+import { oldLogRows } from './rows/old-log.ts';
 import { testServerRows } from './rows/test-server.ts';
 import { transferRows } from './rows/transfers.ts';
 import { volumeRows } from './rows/volumes.ts';
@@ -30,6 +31,7 @@ const GROUPS: readonly (readonly Row[])[] = [
   transferRows,
   volumeRows,
   backupRows,
+  oldLogRows,
   fileRows,
   hsmRows,
   jobRows,

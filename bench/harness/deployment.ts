@@ -48,6 +48,7 @@ export interface Deployment extends Lockholm {
   readonly config: string;
   /** The backup's folder, if it is in a directory. */
   readonly repository: string;
+  readonly seal: string;
   /** Resolves when the backup, if there is one, has all content. Rejects if the backup reports a problem. */
   waitForBackup(): Promise<void>;
 }
@@ -130,6 +131,7 @@ export async function deploy(
     data: server.data,
     config: server.config,
     repository: join(server.config, '../../backup'),
+    seal: join(server.credentialsFile, '../seal'),
     command: (...args) => ({ program: process.execPath, args: [program, ...args], env }),
     async waitForBackup() {
       if (!hasBackup) return;

@@ -51,8 +51,10 @@ const restic = perSize(async (stage, objects) => {
   return command;
 });
 
-const restore = on(lockholm, ({ command, repository }, objects) => ({
-  ...commandWithOutput((output) => command('backup', 'restore', repository, '--data', output)),
+const restore = on(lockholm, ({ command, repository, seal }, objects) => ({
+  ...commandWithOutput((output) =>
+    command('backup', 'restore', repository, '--data', output, '--seal', seal),
+  ),
   finish() {
     const content = Array.from({ length: objects }, (_, index) => sizeOf(index)).reduce((a, b) => a + b);
     return `the repository has ${formatFigure(bytesIn(repository) / content)} times the objects’ size`;

@@ -1,5 +1,4 @@
 /** Work on the backup of a server whose audit log is long, and which has almost no other data. */
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runToEnd } from '../harness/child.ts';
 import { deploy, type Storage } from '../harness/deployment.ts';
@@ -33,3 +32,67 @@ export const oldServer = (storage: Storage) =>
     await server.waitForBackup();
     return { ...server, backedUpAt: new Date().toISOString() };
   });
+
+type OldServer = ReturnType<typeof oldServer>;
+
+/** The server's CPU time counts until it listens, because that is when service returns. */
+const restoreAndStart = (fixture: OldServer): SetUp =>
+  on(fixture, ({ command, repository, seal: path }, _events, stage) => {
+    const seal = ['--seal', path];
+    const restore = commandWithOutput((data) =>
+      command('backup', 'restore', repository, '--data', data, ...seal),
+    );
+    let started: AsyncDisposableStack | undefined;
+    const stop = async () => void (await started?.disposeAsync());
+    return {
+      pids: [],
+      prepare: () => stop().then(restore.prepare),
+      async run(meter) {
+        await restore.run(meter);
+        started = new AsyncDisposableStack();
+        const { pids } = await serve(started, stage.program, { data: restore.output, args: seal });
+        for (const pid of pids) meter.include(pid);
+      },
+      finish: stop,
+    };
+  });
+
+const drill = (fixture: OldServer): SetUp =>
+  on(fixture, ({ command, config }) => commandWork(command('backup', 'drill', '--config', config)));
+
+const retrieve = (fixture: OldServer): SetUp =>
+  on(fixture, ({ command, target, config, backedUpAt }, _events, stage) => {
+    const path = objectPath(stage, 0);
+    return {
+      ...commandWork(command('backup', 'retrieve', `s3:/${path}`, '--at', backedUpAt, '--config', config)),
+      prepare: () => ask(target, s3Message('DELETE', path)),
+      finish: () => ask(target, s3Message('HEAD', path)).then(() => undefined),
+    };
+  });
+
+const inFolder = oldServer({ backup: 'directory' });
+const shape = {
+  interface: 'CLI',
+  input: { large: 200_000, unit: 'events', growsAnswer: true },
+  peer: {
+    name: 'floor: backup verify',
+    setUp: on(inFolder, ({ command, repository }) => commandWork(command('backup', 'verify', repository))),
+  },
+} as const;
+
+export const oldLogRows: readonly Row[] = [
+  {
+    ...shape,
+    name: 'old-log/restore',
+    operation: 'backup restore, and the first start',
+    ours: restoreAndStart(inFolder),
+  },
+  { ...shape, name: 'old-log/drill', operation: 'backup drill', ours: drill(inFolder) },
+  {
+    ...shape,
+    name: 'old-log/retrieve',
+    operation: 'backup retrieve of one deleted object',
+    input: { ...shape.input, growsAnswer: false },
+    ours: retrieve(inFolder),
+  },
+];

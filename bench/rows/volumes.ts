@@ -10,10 +10,11 @@ import { freeAddress } from '../../test/support/free-address.ts';
 import { waitForSuccess } from '../../test/support/polling.ts';
 import { skipWithout } from '../../test/support/programs.ts';
 import { requireAvailable, runToEnd, startDaemon } from '../harness/child.ts';
-import { serve } from '../harness/lockholm.ts';
+import { type Lockholm, serve } from '../harness/lockholm.ts';
 import { newFolder } from '../harness/paths.ts';
-import { ask, elementIn, type Target } from '../harness/requests.ts';
+import { ask, BUCKET, elementIn, s3Message, type Target } from '../harness/requests.ts';
 import { on, perSize, type Row, type SetUp, type Stage, shared, type Work } from '../table/row.ts';
+import { commandWithOutput, objectPath, putMessage, seededBytes } from './common.ts';
 
 const VOLUME_GIB = 16;
 
@@ -56,8 +57,8 @@ function callEc2(target: Target, Action: string, input: Readonly<Record<string, 
   return ask(target, { service: 'ec2', method: 'POST', path: '/', headers, body });
 }
 
-const volume = shared(async ({ closing, program }): Promise<Disk> => {
-  const { pids, target, command } = await serve(closing, program, {
+async function attachVolume({ closing, program }: Stage) {
+  const { pids, target, command, data } = await serve(closing, program, {
     args: ['--volume-listen', await freeAddress()],
   });
   const create = { AvailabilityZone: 'us-east-1a', Size: String(VOLUME_GIB), Encrypted: 'true' };
@@ -66,8 +67,11 @@ const volume = shared(async ({ closing, program }): Promise<Disk> => {
   await waitForSuccess('the volume to be attached', () => callEc2(target, 'AttachVolume', attach));
   const socket = join(newFolder(), 'nbd');
   const connect = command('volume', 'connect', VolumeId, '--socket', socket);
-  return { pids: [...pids, await startDaemon(closing, connect, () => existsSync(socket))], socket };
-});
+  const relay = await startDaemon(closing, connect, () => existsSync(socket));
+  return { pids: [...pids, relay], socket, command, data };
+}
+
+const volume = shared(attachVolume);
 
 const qemu = shared(async ({ closing }): Promise<Disk> => {
   requireAvailable(skipWithout('qemu-img'));
@@ -121,6 +125,37 @@ function row(name: string, operation: string, job: Job): Row {
   };
 }
 
+/** Takes a backup of a server, and returns the work of restoring it. */
+async function restoreOf({ command, data }: Pick<Lockholm, 'command' | 'data'>): Promise<Work> {
+  const backup = join(newFolder(), 'backup');
+  await runToEnd(command('backup', 'create', backup, '--data', data));
+  return commandWithOutput((output) =>
+    command('backup', 'restore', backup, '--data', output, '--seal', join(data, 'seal')),
+  );
+}
+
+const restoreRow: Row = {
+  name: 'volume/restore',
+  operation: 'backup restore of a volume',
+  interface: 'CLI',
+  input: { large: 500, unit: 'MiB', max: VOLUME_GIB * 1024, growsAnswer: true },
+  ours: perSize(async (stage, mib) => {
+    const disk = await attachVolume(stage);
+    await runFio(disk, { pattern: 'write', blockBytes: MIB, depth: 4, count: mib }, mib, stage);
+    return restoreOf(disk);
+  }),
+  peer: {
+    name: 'floor: as many objects of 1 MiB',
+    setUp: perSize(async (stage, mib) => {
+      const server = await serve(stage.closing, stage.program);
+      await ask(server.target, s3Message('PUT', `/${BUCKET}`));
+      for (let index = 0; index < mib; index++)
+        await ask(server.target, putMessage(objectPath(stage, index), seededBytes(stage, index, MIB)));
+      return restoreOf(server);
+    }),
+  },
+};
+
 const read = { pattern: 'randread', blockBytes: 4096 } as const;
 const write = { pattern: 'randwrite', blockBytes: 4096 } as const;
 
@@ -129,4 +164,5 @@ export const volumeRows: readonly Row[] = [
   row('write-queued', 'A random write of 4 KiB, 32 in flight', { ...write, depth: 32, count: 4000 }),
   row('read-single', 'A random read of 4 KiB, one at a time', { ...read, depth: 1, count: 2000 }),
   row('write-single', 'A random write of 4 KiB, one at a time', { ...write, depth: 1, count: 500 }),
+  restoreRow,
 ];

@@ -25,6 +25,8 @@ export interface DrillRecord {
   readonly seal: string;
   /** The number of items that a drill cannot try, such as objects under keys in HSMs. */
   readonly unproved: number;
+  /** How long it took to restore, start and read the copy. Absent after a failure, and up to 0.10.0. */
+  readonly milliseconds?: number | undefined;
 }
 
 const recordPath = (data: string): string => join(data, 'last-drill.json');
@@ -35,12 +37,12 @@ const recordPath = (data: string): string => join(data, 'last-drill.json');
 export async function readLastDrill(dataFolder: string): Promise<DrillRecord | undefined> {
   const text = await readFileIfExists(recordPath(dataFolder));
   try {
-    const { time, passed, repository, seal, unproved } = JSON.parse(text ?? '') as DrillRecord;
+    const { time, passed, repository, seal, unproved, milliseconds } = JSON.parse(text ?? '') as DrillRecord;
     const isValid =
       typeof passed === 'boolean' &&
-      [time, unproved].every(Number.isSafeInteger) &&
+      [time, unproved, milliseconds ?? 0].every(Number.isSafeInteger) &&
       [repository, seal].every((path) => typeof path === 'string');
-    return isValid ? { time, passed, repository, seal, unproved } : undefined;
+    return isValid ? { time, passed, repository, seal, unproved, milliseconds } : undefined;
   } catch {
     return undefined;
   }

@@ -6,6 +6,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { listCopies } from '../../src/backup/repository/repository.ts';
+import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { listSnapshots } from '../../src/backup/write/prune.ts';
 import type { EncodedEvent } from '../../src/platform/audit/contract.ts';
 import {
@@ -16,9 +17,10 @@ import {
 } from '../../src/platform/audit/journal/backup-frames.ts';
 import { BLOCK_MAX, recordSize } from '../../src/platform/audit/journal/format.ts';
 import { readRestoredLog } from '../../src/platform/audit/journal/restored-log.ts';
-import { event } from '../platform/audit/sample.ts';
+import { event, temporaryFolder } from '../platform/audit/sample.ts';
+import { row } from '../platform/database/fixtures.ts';
 import { hex, readVectors } from '../support/vectors.ts';
-import { setUp } from './fixture.ts';
+import { openSeal, setUp } from './fixture.ts';
 
 const events = (length: number) => Array.from({ length }, () => event());
 
@@ -91,6 +93,33 @@ test('snapshots share their log files, also if the seal no longer authenticates 
     assert.equal(copies.filter((name) => name.includes('journal+')).length, count);
   }
   await check();
+});
+
+test('a retrieval reads only the log files that a saved state lacks, and a restore reads all', async (t) => {
+  const { open, source, store, file, restore } = await setUp(t);
+  for (const each of events(40)) await source.journal.append(each);
+  const { save } = await open();
+  const saveState = (name: string, index: number, version = 1) =>
+    store.commit({ put: [row(`${name}/root`, version, JSON.stringify({ index }), 'derived')] });
+  const firstRetrieved = async () => {
+    await save(true);
+    const data = join(await temporaryFolder(t), 'copy');
+    const selection = { keeps: () => true, check: async () => undefined };
+    const { losses } = await restoreBackup({ backup: file(''), openSeal, data, tables: [], selection });
+    assert.deepEqual(losses, []);
+    const indexes = (await Array.fromAsync(readRestoredLog(join(data, 'journal')))).map(({ index }) => index);
+    assert.equal(indexes.length, 40 - (indexes[0] ?? 0));
+    return [indexes[0], await bytesIn(join(data, 'journal'))] as const;
+  };
+  await saveState('views', 40);
+  await saveState('states', 35);
+  const [all, allBytes] = await firstRetrieved();
+  await saveState('domain', 38);
+  const [first, bytes] = await firstRetrieved();
+  assert.deepEqual([all, first], [0, 34]);
+  assert.ok(bytes < allBytes / 2);
+  await restore();
+  assert.equal((await Array.fromAsync(readRestoredLog(join(source.data, 'restored/journal')))).length, 40);
 });
 
 test('an entry that expires after the read snapshot fails the copy', async (t) => {

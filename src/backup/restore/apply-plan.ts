@@ -17,6 +17,7 @@ import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/r
 import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { type LaterCallsEnd, toLaterCall } from './later-calls.ts';
+import type { NeededEntries } from './needed-entries.ts';
 import { planRestore, type RestorePlan } from './plan.ts';
 import { TargetFiles } from './target-files.ts';
 import { TargetLog } from './target-log.ts';
@@ -24,17 +25,17 @@ import { TargetLog } from './target-log.ts';
 /**
  * Writes the audit log to `files`, and passes the database rows to `put`. The log also gets the target's
  * *unnumbered* events, which were committed but had no index in the audit log yet when the recovery point was
- * taken.
+ * taken. With `needed`, the log lacks the entries that the rows do not need, as if they had expired.
  */
 export async function applyPlan(
   repository: Repository,
   { snapshot, changes, target }: RestorePlan,
   files: TargetFiles,
   put: (row: CopiedRow) => void,
+  needed?: Pick<NeededEntries, 'first'>,
 ): Promise<Pick<TargetLog, 'losses' | 'lostBefore'>> {
   const events = new Map<string, EncodedEvent>();
   const log = new TargetLog(files);
-  await log.addFiles(historyOf(repository, target.summary), snapshot.summary);
   for (const planned of [snapshot, ...changes]) {
     const archive = await openArchive<RecoveryPoint>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
@@ -44,6 +45,9 @@ export async function applyPlan(
       else if (archive.summary.id === target.summary.id)
         for (const event of unnumberedIn(head, body)) events.set(event.id, event);
     }
+    // A snapshot has no blocks of its own. Its rows tell which of its log files are needed.
+    if (planned === snapshot)
+      await log.addFiles(historyOf(repository, target.summary), snapshot.summary, needed?.first ?? 0);
   }
   log.finish(target.summary, [...events.values()]);
   return log;

@@ -23,7 +23,7 @@ import { type ArchiveProof, isOutline, proofRow } from '../repository/archive.ts
 import { canDecrypt } from '../repository/encrypted-records.ts';
 import { findNewestRecoveryPoint } from '../repository/newest.ts';
 import { withProgress } from '../repository/progress.ts';
-import type { RecoveryPoint } from '../repository/recovery-point.ts';
+import type { CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import { snapshotWarnings, staleClusterText } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointName, requireRepository } from '../repository/repository.ts';
@@ -37,6 +37,7 @@ import { findLaterSuspensions } from './later-calls.ts';
 import { readLaterStates } from './later-rows.ts';
 import { findLaterSettings, type LaterSettings } from './later-settings.ts';
 import { predatesTheft } from './later-theft.ts';
+import { NeededEntries } from './needed-entries.ts';
 import type { RestoreOptions, RestoreResult } from './options.ts';
 import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
@@ -161,9 +162,12 @@ async function restoreRowsAndLog(
       unknownVersionMessage(`the database in this backup from Lockholm ${point.lockholm}`, point.schema),
     );
   const rows = new TargetRows(store.put, tables);
-  const log = await applyPlan(repository, plan, files, (row) => {
+  const needed = selection && new NeededEntries();
+  const put = (row: CopiedRow): void => {
+    needed?.add(row);
     if (selection === undefined || selection.keeps(row)) rows.add(row);
-  });
+  };
+  const log = await applyPlan(repository, plan, files, put, needed);
   const repairSources = await rows.repair(repository, point);
   if (keepsBucketOf !== undefined) for (const row of readClaim(keepsBucketOf)) store.put(row);
   store.finish(point.position);

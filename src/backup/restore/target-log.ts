@@ -79,14 +79,20 @@ export class TargetLog {
   lostBefore = 0;
   readonly #files: TargetFiles;
   #size = 0;
+  /** The entries before this index are left out. */
+  #from = 0;
 
   constructor(files: TargetFiles) {
     this.#files = files;
   }
 
-  /** Adds the log files that a snapshot names. The entries of a lost file become placeholders. */
-  async addFiles(repository: Repository, snapshot: RecoveryPoint): Promise<void> {
-    const files = snapshot.segments.map(requireLogFile);
+  /**
+   * Adds the log files that a snapshot names, from the entry `from` on. The entries of a lost file become
+   * placeholders.
+   */
+  async addFiles(repository: Repository, snapshot: RecoveryPoint, from: number): Promise<void> {
+    this.#from = Math.min(from, snapshot.journal.size);
+    const files = snapshot.segments.map(requireLogFile).filter(({ end }) => end > this.#from);
     for (const [i, file] of files.entries()) {
       if (await this.#addIfExact(file, (take) => readFromFile(repository, file, take))) continue;
       const problem = `${copyName(logFilePath(file))} is missing or damaged`;
@@ -155,7 +161,7 @@ export class TargetLog {
       this.addFrames(
         encodeLogFrame({ first: size + i, count: 1, beginsSegment: false, data: encodeBlock([event]) }),
       );
-    const log: RestoredLog = { name: node, first };
+    const log: RestoredLog = { name: node, first: Math.max(first, this.#from) };
     this.#files.write(`${JOURNAL_FOLDER}/${RESTORED_LOG}`, 0, Buffer.from(`${JSON.stringify(log)}\n`));
   }
 }

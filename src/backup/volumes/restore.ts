@@ -8,6 +8,7 @@ import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { databasePath } from '@lockholm/base/files/data-files';
 import { type Disk, listDisks, settleRestoredDisks } from '@lockholm/ebs';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
+import type { LocalVolumes } from '@lockholm/keys/volume-host/local';
 import type { Writer } from '@lockholm/keys/volume-host/messages';
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';
@@ -48,6 +49,9 @@ interface LoadedCapture extends Capture {
   readonly missing: number;
 }
 
+/** A host in this process has `writeStored`, which is faster than the call of that name. */
+type TargetHost = VolumeCalls & Partial<Pick<LocalVolumes, 'writeStored'>>;
+
 /** Writing this unmaps a block. */
 const NO_BLOCK = Buffer.alloc(0);
 
@@ -69,7 +73,12 @@ export async function restoreVolumes(
     return { volumeTimes: {}, losses: [], uncaptured: [], images: [], incomplete: [] };
   const { openLocalVolumes } = await import('@lockholm/keys/volume-host/local');
   await using local = await openLocalVolumes(target);
-  return await fillHost(repository, rows, local.client, isNewest);
+  return await fillHost(
+    repository,
+    rows,
+    { call: local.client.call.bind(local.client), writeStored: local.writeStored },
+    isNewest,
+  );
 }
 
 const mayHaveContent = ({ hasContent, isPending }: Disk): boolean => hasContent || isPending;
@@ -81,7 +90,7 @@ const mayHaveContent = ({ hasContent, isPending }: Disk): boolean => hasContent 
 export async function fillHost(
   repository: Repository,
   rows: Pick<Rows, 'scan'>,
-  host: VolumeCalls,
+  host: TargetHost,
   isNewest: () => Promise<boolean>,
 ): Promise<RestoredVolumes> {
   const disks = (await listDisks(rows)).filter(mayHaveContent);
@@ -144,7 +153,7 @@ function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): Loaded
  */
 async function* loadCaptures(
   repository: Repository,
-  host: VolumeCalls,
+  host: TargetHost,
   captures: readonly Capture[],
   writers: ReadonlyMap<string, Writer>,
 ): AsyncGenerator<LoadedCapture> {
@@ -173,7 +182,7 @@ async function* loadCaptures(
  */
 async function* loadDifferentials(
   repository: Repository,
-  host: VolumeCalls,
+  host: TargetHost,
   base: LoadedCapture,
   differentials: readonly Capture[],
   writer: Writer | undefined,
@@ -204,7 +213,7 @@ interface ImageToLoad {
 }
 
 /** Writes one capture to the host. Returns the number of blocks that the repository lacks. */
-async function loadImage(repository: Repository, host: VolumeCalls, image: ImageToLoad): Promise<number> {
+async function loadImage(repository: Repository, host: TargetHost, image: ImageToLoad): Promise<number> {
   const { capture, manifest, source, blocks, writer } = image;
   const { id, size } = capture;
   await manifest.writeToHost(host, id);
@@ -215,7 +224,8 @@ async function loadImage(repository: Repository, host: VolumeCalls, image: Image
   for (const [index, sha256] of blocks) {
     const block = sha256 === UNMAPPED ? NO_BLOCK : await readBlock(repository, capture, sha256);
     if (block === undefined) missing += 1;
-    await host.call('writeStored', { id, index, data: block ?? NO_BLOCK, writer });
+    const request = { id, index, data: block ?? NO_BLOCK, writer };
+    await (host.writeStored?.(request) ?? host.call('writeStored', request));
   }
   await host.call('freeze', { id });
   return missing;

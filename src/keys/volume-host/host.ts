@@ -11,6 +11,7 @@ import type { Socket } from 'node:net';
 import { lockDataFolder } from '@lockholm/base/files/data-lock';
 import { DiskGauge, measureFolders } from '@lockholm/base/files/disk-gauge';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { assertDefined } from '@lockholm/base/ids';
 import { isDiskFull } from '@lockholm/base/outage';
 import { Link, type Route, type Routes, routesOf } from '@lockholm/base/wire/link';
 import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
@@ -19,7 +20,7 @@ import { VolumeError, volumeErrors } from './errors.ts';
 import { imageHandlers } from './handlers.ts';
 import { BLOCK_SIZE, hostIdPath, volumeFolders, volumesPath } from './layout.ts';
 import { manifestHandlers, removeManifest } from './manifests.ts';
-import { toVolumeHost } from './messages.ts';
+import { toVolumeHost, type VolumeRequest } from './messages.ts';
 import { type NbdAddress, NbdServer } from './nbd/server.ts';
 import { realDisk } from './store/disk.ts';
 import { diskIsFull } from './store/slots.ts';
@@ -42,6 +43,8 @@ export interface VolumeHost extends AsyncDisposable {
    * API process.
    */
   serve(socket: Socket): void;
+  /** Handles `writeStored` for a caller in this process, without copying the block through a socket. */
+  writeStored(request: VolumeRequest<'writeStored'>): Promise<unknown>;
 }
 
 /**
@@ -71,6 +74,8 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
   const closing = opened.move();
   return {
     serve: (socket) => void new Link(socket, {}, volumeErrors, { routes, pauseWhenBlocked: true }),
+    writeStored: async (request) =>
+      assertDefined(routes[toVolumeHost.writeStored.code], 'route').handle(request),
     [Symbol.asyncDispose]: () => closing.disposeAsync(),
   };
 }

@@ -6,9 +6,9 @@
 import { makePair } from '@lockholm/base/processes/socket-pair';
 import { createLog, errorOrigin } from '@lockholm/base/wire/process-log';
 import { VolumeClient } from './client.ts';
-import { openVolumeHost } from './host.ts';
+import { openVolumeHost, type VolumeHost } from './host.ts';
 
-export interface LocalVolumes extends AsyncDisposable {
+export interface LocalVolumes extends AsyncDisposable, Pick<VolumeHost, 'writeStored'> {
   readonly client: VolumeClient;
 }
 
@@ -27,6 +27,7 @@ export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
   await client.call('status', {});
   return {
     client,
+    writeStored: host.writeStored,
     async [Symbol.asyncDispose]() {
       client.close();
       await host[Symbol.asyncDispose]();

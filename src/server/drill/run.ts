@@ -21,9 +21,10 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
   await using closing = new AsyncDisposableStack();
   const copy = await prepareCopy(settings, options, 'A drill decrypts the backup', closing);
   const { repository, seal } = copy;
-  const record = (passed: boolean, unproved: number) =>
-    recordDrill(copy.liveData, { time: Date.now(), passed, repository, seal, unproved });
+  const record = (passed: boolean, unproved: number, milliseconds?: number) =>
+    recordDrill(copy.liveData, { time: Date.now(), passed, repository, seal, unproved, milliseconds });
   const awaited = await options.awaitPoint(copy.liveData);
+  const began = performance.now();
   try {
     const restored = await restoreCopy(copy, { tables: allTables });
     const counts = await readCopy(copy);
@@ -31,7 +32,7 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
     const restoredTo = restored.pendingRestore.time;
     const outdated = findOutdated(awaited, restoredTo, repository);
     const passed = losses + sum(notBackedUp) + sum(counts.damaged) === 0 && !outdated?.isFault;
-    await record(passed, sum(counts.unproved));
+    await record(passed, sum(counts.unproved), Math.round(performance.now() - began));
     return { ...counts, passed, losses, notBackedUp, outdated, restoredTo, repository };
   } catch (error) {
     options.signal.throwIfAborted();

@@ -12,6 +12,7 @@ import { DAY_MS } from '@lockholm/base/clock';
 import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
 import { readCredentialFile } from '@lockholm/base/files/text-file';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { counted } from '@lockholm/base/text/counted';
 import { holdersIn } from '@lockholm/custody-report/sources/records/off-site-backup';
 import { openingSlots, otherSeals, type SealState } from '@lockholm/keys/seal/state';
 import { authorityPath } from '@lockholm/operator/tls/authority-files';
@@ -265,7 +266,10 @@ const drill: Check = async ({ settings, seals, command, isAnotherNode }) => {
   if (Math.abs(Date.now() - last.time) > DRILL_DAYS * DAY_MS)
     return again(`There was no drill in the last ${DRILL_DAYS} days.`);
   const isOutdated = seals.some(({ Rotated }) => Rotated !== undefined && Date.parse(Rotated) > last.time);
-  return passUnless(isOutdated && again('The seal was rotated after the last drill.', 'rotated'));
+  if (isOutdated) return again('The seal was rotated after the last drill.', 'rotated');
+  if (last.milliseconds === undefined) return PASSED;
+  const minutes = counted(Math.ceil(last.milliseconds / 60_000), 'minute', 'minutes');
+  return { Level: 'ok', Detail: `Expect a restore to take up to ${minutes}, as the last drill did.` };
 };
 
 const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) => {

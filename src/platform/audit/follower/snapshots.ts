@@ -44,6 +44,12 @@ export const derivedTable = defineTable<object>({
 });
 const table = derivedTable.name;
 
+/** The names of all snapshots. A retrieval imports only the entries that one of them lacks. */
+export const SNAPSHOT_NAMES = ['views', 'states', 'domain'] as const;
+type SnapshotName = (typeof SNAPSHOT_NAMES)[number];
+
+export const rootIdOf = (name: SnapshotName): string => `${name}/root`;
+
 /** The position in the audit log that a snapshot reflects. */
 export interface Position {
   /** The values reflect the entries before this index. */
@@ -69,7 +75,7 @@ export interface SnapshotsOptions {
   readonly store: Store;
   readonly authenticator: RowAuthenticator;
   /** The snapshot's name, which is the prefix of the ids of its rows. */
-  readonly name: string;
+  readonly name: SnapshotName;
   /** The target size of a page. The default is 8 KiB. */
   readonly pageBytes?: number;
 }
@@ -134,7 +140,7 @@ export class Snapshots {
   constructor({ store, authenticator, name, pageBytes = 8192 }: SnapshotsOptions) {
     this.#store = store;
     this.#authenticator = authenticator;
-    this.#rootId = `${name}/root`;
+    this.#rootId = rootIdOf(name);
     this.#unusedListId = `${name}/unused`;
     this.#pagePrefix = `${name}/page/`;
     this.#pageBytes = pageBytes;
