@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MIB } from '../../src/base/lru-cache.ts';
 import { freeAddress } from '../../test/support/free-address.ts';
@@ -59,7 +60,7 @@ function callEc2(target: Target, Action: string, input: Readonly<Record<string, 
 
 async function attachVolume({ closing, program }: Stage) {
   const { pids, target, command, data } = await serve(closing, program, {
-    args: ['--volume-listen', await freeAddress()],
+    args: ['--volume-listen', await freeAddress(), '--on-demand-backups', tmpdir()],
   });
   const create = { AvailabilityZone: 'us-east-1a', Size: String(VOLUME_GIB), Encrypted: 'true' };
   const VolumeId = elementIn(await callEc2(target, 'CreateVolume', create), 'volumeId');
@@ -147,7 +148,7 @@ const restoreRow: Row = {
   peer: {
     name: 'floor: as many objects of 1 MiB',
     setUp: perSize(async (stage, mib) => {
-      const server = await serve(stage.closing, stage.program);
+      const server = await serve(stage.closing, stage.program, { args: ['--on-demand-backups', tmpdir()] });
       await ask(server.target, s3Message('PUT', `/${BUCKET}`));
       for (let index = 0; index < mib; index++)
         await ask(server.target, putMessage(objectPath(stage, index), seededBytes(stage, index, MIB)));

@@ -36,7 +36,7 @@ export async function applyPlan(
 ): Promise<Pick<TargetLog, 'losses' | 'lostBefore'>> {
   const events = new Map<string, EncodedEvent>();
   const log = new TargetLog(files);
-  for (const planned of [snapshot, ...changes]) {
+  async function apply(planned: RestorePlan['snapshot']): Promise<void> {
     const archive = await openArchive<RecoveryPoint>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {
@@ -45,10 +45,11 @@ export async function applyPlan(
       else if (archive.summary.id === target.summary.id)
         for (const event of unnumberedIn(head, body)) events.set(event.id, event);
     }
-    // A snapshot has no blocks of its own. Its rows tell which of its log files are needed.
-    if (planned === snapshot)
-      await log.addFiles(historyOf(repository, target.summary), snapshot.summary, needed?.first ?? 0);
   }
+  // A snapshot has no blocks of its own. Its rows tell which of its log files are needed.
+  await apply(snapshot);
+  await log.addFiles(historyOf(repository, target.summary), snapshot.summary, needed?.first ?? 0);
+  for (const planned of changes) await apply(planned);
   log.finish(target.summary, [...events.values()]);
   return log;
 }
