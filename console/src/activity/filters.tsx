@@ -5,7 +5,7 @@ import FormField from '@cloudscape-design/components/form-field';
 import Input from '@cloudscape-design/components/input';
 import Select from '@cloudscape-design/components/select';
 import { type FormEvent, useState } from 'react';
-import { useSearchParams } from 'react-router';
+import { useLocation, useSearchParams } from 'react-router';
 import type { EventFilter } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import './activity.css';
@@ -39,7 +39,12 @@ const texts = [
   { name: 'person', member: 'Person', label: 'Person', placeholder: 'ana@example.com' },
 ] as const;
 
+/**
+ * Returns the filters in the URL. `visit` changes with each choice of Filter, even if the filters stay the
+ * same, so a query that has it in its key is reloaded.
+ */
 export function useFilters() {
+  const { key: visit } = useLocation();
   const [search] = useSearchParams();
   const range = ranges.find(({ value }) => value === search.get('range')) ?? ranges[0];
   const filter: EventFilter = Object.fromEntries(
@@ -51,7 +56,7 @@ export function useFilters() {
   const isFiltered = Object.keys(filter).length > 0;
   // A search covers all events, unless the user has chosen a kind.
   const kind = kinds.find(({ value }) => value === search.get('show')) ?? (isFiltered ? allEvents : kinds[0]);
-  return { range, kind, filter, isFiltered };
+  return { range, kind, filter, isFiltered, visit };
 }
 
 /** Converts an action such as `kms:Decrypt`, or a name that `originText` has reworded, to its logged form. */

@@ -6,7 +6,7 @@ import Header from '@cloudscape-design/components/header';
 import { useQuery } from '@tanstack/react-query';
 import { failureOf, operationLabel } from '../../../src/base/aws/event-result.ts';
 import { type CountEventsRequest, type EventCount, lockholm } from '../api/lockholm.ts';
-import { asList } from '../api/queries.ts';
+import { asList, loadAll } from '../api/queries.ts';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
@@ -14,22 +14,27 @@ import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, LogLink, NoMatch, type Range, useFilters } from './filters.tsx';
 import { Caller, originText, Text } from './log.tsx';
 
-/** Loads the counts of events. It follows the API's pagination to the end, so that no total is too low. */
-function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
-  const { range, filter } = useFilters();
+/** Loads counts of events. It follows the API's pagination to the end, so that no total is too low. */
+const loadCounts = (input: CountEventsRequest, signal: AbortSignal): Promise<readonly EventCount[]> =>
+  loadAll(async (NextToken) => {
+    const page = await lockholm.call('CountEvents', { ...input, NextToken }, { signal });
+    return { items: page.Counts, next: page.NextToken };
+  });
+
+/** Loads the counts of the chart and of the table in one query, so that both are equally recent. */
+function useCounts() {
+  const { range, filter, visit } = useFilters();
   return useQuery({
-    queryKey: ['key-uses', filter, range.value, grouping],
+    queryKey: ['key-uses', filter, range.value, visit],
     async queryFn({ signal }) {
-      const input = { ...grouping, Filter: { ...filter, UsesKey: true }, StartTime: Date.now() - range.ms };
-      const counts: EventCount[] = [];
-      let NextToken: string | undefined;
-      do {
-        const page = await lockholm.call('CountEvents', { ...input, NextToken }, { signal });
-        counts.push(...page.Counts);
-        ({ NextToken } = page);
-      } while (NextToken !== undefined);
-      return { counts, start: input.StartTime };
+      const input = { Filter: { ...filter, UsesKey: true }, StartTime: Date.now() - range.ms };
+      const [periods, callers] = await Promise.all([
+        loadCounts({ ...input, Period: range.periodMs / 1000 }, signal),
+        loadCounts({ ...input, ByCaller: true }, signal),
+      ]);
+      return { periods, callers, start: input.StartTime };
     },
+    gcTime: 0,
   });
 }
 
@@ -82,8 +87,7 @@ const columns: readonly Column<EventCount>[] = [
 
 export function KeyUsePage() {
   const { range, isFiltered } = useFilters();
-  const periods = useCounts({ Period: range.periodMs / 1000 });
-  const callers = useCounts({ ByCaller: true });
+  const counts = useCounts();
   const empty = isFiltered ? 'No use of a key matches the filters.' : 'No key was used in this time.';
   return (
     <Page
@@ -94,7 +98,7 @@ export function KeyUsePage() {
       <Container
         header={
           <Header
-            counter={periods.data && `(${total(periods.data.counts).toLocaleString('en')})`}
+            counter={counts.data && `(${total(counts.data.periods).toLocaleString('en')})`}
             description={
               <>
                 A denied call uses no key, so it is not counted.{' '}
@@ -106,21 +110,21 @@ export function KeyUsePage() {
           </Header>
         }
       >
-        <Loaded query={periods}>
-          {(data) =>
-            data.counts.length === 0 ? (
+        <Loaded query={counts}>
+          {({ periods, start }) =>
+            periods.length === 0 ? (
               <NoMatch text={empty} isOfOneKind={isFiltered} />
             ) : (
-              <Chart {...data} range={range} />
+              <Chart counts={periods} start={start} range={range} />
             )
           }
         </Loaded>
       </Container>
-      {!periods.error && (
+      {!counts.error && (
         <ResourceTable
           title="Callers"
-          count={new Set(callers.data?.counts.map(({ Principal }) => Principal)).size}
-          list={asList(callers, ({ counts }) => byCaller(counts))}
+          count={new Set(counts.data?.callers.map(({ Principal }) => Principal)).size}
+          list={asList(counts, ({ callers }) => byCaller(callers))}
           idOf={idOf}
           columns={columns}
           empty={empty}

@@ -13,6 +13,7 @@ import type { AliasListEntry } from '../api/kms.ts';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
+import { keyText } from '../components/key-text.ts';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
@@ -69,7 +70,7 @@ export function Caller({
   );
 }
 
-const withoutPrefix = (arn: string): string => arn.split(':').slice(5).join(':') || arn;
+const resourceText = (arn: string): string => keyText(arn.split(':').slice(5).join(':') || arn);
 
 /** Shows an event's resources, and the aliases that its keys have now. */
 function Resources({
@@ -86,7 +87,7 @@ function Resources({
     .map(({ AliasName }) => AliasName);
   return (
     <Text>
-      {arns.map(withoutPrefix).join(', ') || '-'}
+      {arns.map(resourceText).join(', ') || '-'}
       {names.length > 0 && (
         <Box variant="small" display="block">
           now {names.join(', ')}
@@ -113,7 +114,7 @@ function Subjects({
     <Text>
       {Array.from(distinct, ([id, { Arn, ErrorCode }]) => (
         <div key={id}>
-          {withoutPrefix(Arn)}
+          {resourceText(Arn)}
           {ErrorCode && (
             <Box variant="small" display="block" color="text-status-error">
               {ErrorCode}
@@ -175,19 +176,19 @@ export const eventColumns = (aliases: readonly AliasListEntry[] = []): readonly 
 ];
 
 export function LogPage() {
-  const { range, kind, filter } = useFilters();
+  const { range, kind, filter, visit } = useFilters();
   const [opened, open] = useState<LogEvent>();
   const aliases = useAliases();
   const Filter = { ...filter, ...kind.filter };
   const isOfOneKind = kind.value !== 'all';
   const list = useList(
-    ['events', Filter, range.value],
+    ['events', Filter, range.value, visit],
     async (NextToken, signal) => {
       const input = { Filter, StartTime: Date.now() - range.ms, MaxResults: PAGE, NextToken };
       const page = await lockholm.call('ListEvents', input, { signal });
       return { items: page.Events, next: page.NextToken };
     },
-    { limit: PAGE },
+    { limit: PAGE, gcTime: 0 },
   );
   const name: Column<LogEvent> = {
     header: 'Event',
@@ -201,7 +202,6 @@ export function LogPage() {
     <Page title="Log" description="The calls in your account, in all Regions, newest first.">
       <Filters hasKinds />
       <ResourceTable
-        key={JSON.stringify([Filter, range.value])}
         title="Events"
         list={{ ...list, isPending: list.items.length === 0 && list.isFetching }}
         idOf={({ EventId }) => EventId}

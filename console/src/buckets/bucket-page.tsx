@@ -2,8 +2,9 @@
 
 import Alert from '@cloudscape-design/components/alert';
 import { useNavigate, useParams } from 'react-router';
+import { SSE_S3 } from '../../../src/base/aws/rekey.ts';
 import { awsCommand } from '../api/command.ts';
-import { hasCode, WrongRegionError } from '../api/error.ts';
+import { hasCode, isAccessDenied, WrongRegionError } from '../api/error.ts';
 import { s3 } from '../api/s3.ts';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details, PageTabs } from '../components/details.tsx';
@@ -50,7 +51,7 @@ export function BucketPage() {
             <RekeyButton
               name={bucket}
               needsKey={false}
-              initialKey={stored.data && defaultKeyOf(stored.data)}
+              bucketKey={stored.data && (defaultKeyOf(stored.data) ?? SSE_S3)}
               disabled={stored.isPending}
             />
             <CustodyButton subject={`s3://${bucket}`} />
@@ -58,6 +59,9 @@ export function BucketPage() {
         )
       }
     >
+      {isAccessDenied(stored.error) ? (
+        <Details title="Default encryption" description={SCOPE} items={{ Key: 'Not shown: needs the permission s3:GetEncryptionConfiguration' }} />
+      ) : (
       <Loaded query={stored}>
         {(encryption) => (
           <Details
@@ -81,7 +85,7 @@ export function BucketPage() {
             }}
           />
         )}
-      </Loaded>
+      </Loaded>)}
       {!isMissing && (
         <PageTabs
           tabs={[

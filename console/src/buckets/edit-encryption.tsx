@@ -1,5 +1,6 @@
 /** The dialog that changes a bucket's default encryption, after showing whom that would cut off. */
 import Alert from '@cloudscape-design/components/alert';
+import { useState } from 'react';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
@@ -15,6 +16,7 @@ import {
   putEncryption,
   usesKms,
 } from './encryption.tsx';
+import { requireUnchanged } from './setting.tsx';
 
 /** The explanation of which objects the default encryption applies to. */
 export const SCOPE =
@@ -25,14 +27,16 @@ export function EditEncryption({
   stored,
   onClose,
 }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
-  const [draft, change] = useDraft(stored);
+  const [seen] = useState(stored);
+  const [draft, change] = useDraft(seen);
   const key = defaultKeyOf(draft);
-  const preview = useAccessPreview(bucket, key === defaultKeyOf(stored) ? undefined : key);
-  const risk = uncheckedRisk(stored, draft);
+  const preview = useAccessPreview(bucket, key === defaultKeyOf(seen) ? undefined : key);
+  const risk = uncheckedRisk(seen, draft);
   async function save(): Promise<void> {
-    // The form does not show the bucket's blocked encryption types (such as SSE-C), so reload them to avoid
-    // undoing a concurrent change.
-    const { blockedTypes } = await getEncryption(bucket);
+    const current = await getEncryption(bucket);
+    // The form does not show the blocked encryption types (such as SSE-C), so it keeps a change of those.
+    const { blockedTypes } = current;
+    requireUnchanged('the default encryption', { ...seen, blockedTypes }, current);
     await putEncryption(bucket, { ...draft, blockedTypes });
     notify('The default encryption was saved.');
   }

@@ -7,6 +7,7 @@ import { lengthError, wholeNumberError } from '../components/checks.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { TextField, useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { useSnapshot } from './dialog-hooks.tsx';
 import {
@@ -24,7 +25,7 @@ import {
 } from './lifecycle-rules.ts';
 import { describeRule } from './lifecycle-text.ts';
 import type { BucketProps } from './setting.tsx';
-import { consequences, getVersioning } from './versioning.ts';
+import { consequences, getVersioning, requireVersioning, type Versioning } from './versioning.ts';
 
 export interface LifecycleProps extends BucketProps {
   readonly lifecycle: Lifecycle;
@@ -65,8 +66,34 @@ function errorsOf(draft: RuleDraft, rule: Rule, others: readonly Rule[]) {
 const expiresCurrent = ({ Expiration }: Rule): boolean =>
   listOf(Expiration).some((each) => (each.Days ?? each.Date) !== undefined);
 
-const expiresEverything = (rule: Rule): boolean =>
-  rule.Status === 'Enabled' && expiresCurrent(rule) && describeRule(rule).isForAll;
+/**
+ * Returns the limits after which a rule deletes versions from the whole bucket. A lower number deletes more,
+ * and infinity deletes nothing.
+ */
+function limitsOf(rule: Rule) {
+  const isForAll = rule.Status === 'Enabled' && describeRule(rule).isForAll;
+  const [current] = listOf(isForAll ? rule.Expiration : undefined);
+  const [earlier] = listOf(isForAll ? rule.NoncurrentVersionExpiration : undefined);
+  return {
+    days: Number(current?.Days ?? Infinity),
+    date: current?.Date === undefined ? Infinity : Date.parse(String(current.Date)),
+    noncurrentDays: earlier ? Number(earlier.NoncurrentDays ?? 0) : Infinity,
+    newerVersions: earlier ? Number(earlier.NewerNoncurrentVersions ?? 0) : Infinity,
+  };
+}
+
+/** Returns what the user must confirm, if a change makes a rule for all objects delete anything sooner. */
+function confirmationOf(before: Rule, after: Rule, versioning: Versioning | undefined): string | undefined {
+  const [old, next] = [limitsOf(before), limitsOf(after)];
+  const isLower = (name: keyof typeof old) => next[name] < old[name];
+  const effects = [
+    (isLower('days') || isLower('date')) && 'Expire every object in this bucket when it is due',
+    (isLower('noncurrentDays') || isLower('newerVersions')) &&
+      versioning !== 'Off' &&
+      'Permanently delete the earlier versions of every object when they are due',
+  ];
+  return effects.filter(Boolean).join('. ') || undefined;
+}
 
 export function RuleDialog({
   bucket,
@@ -78,12 +105,16 @@ export function RuleDialog({
   const [before] = useState(rule);
   const base = before ?? NEW_RULE;
   const [draft, change] = useDraft(draftOf(base));
-  const [isConfirmed, setConfirmed] = useState(false);
+  // The limits that the user has confirmed. Other limits need a new confirmation.
+  const [confirmed, setConfirmed] = useState<string>();
+  const versioning = useSnapshot((signal) => getVersioning(bucket, signal));
   const after = applyDraft(base, draft);
   const others = lifecycle.rules.filter((other) => nameOf(other) !== nameOf(base));
   const errors = errorsOf(draft, base, others);
   const isValid = !Object.values(errors).some(Boolean);
-  const needsConfirmation = expiresEverything(after) && !expiresEverything(base);
+  const confirmation = confirmationOf(base, after, versioning.data);
+  const limits = JSON.stringify(limitsOf(after));
+  const isConfirmed = confirmation === undefined || confirmed === limits;
   const isComplete = nameOf(after) !== '' && describeRule(after).actions !== '';
   // S3 does not allow a rule with tags to act on uploads or delete markers.
   const hasTags = conditionsOf(base).Tag !== undefined;
@@ -94,14 +125,19 @@ export function RuleDialog({
     value: draft[name],
     onChange: (text: string) => change({ [name]: name === 'name' ? text : text.trim() }),
   });
+  async function save(): Promise<void> {
+    await requireVersioning(bucket, versioning.data ?? 'Unknown');
+    await saveRule(bucket, { before, after });
+    notify('The rule was saved.');
+  }
   return (
     <ActionModal
       title={before ? `Edit the rule ${nameOf(before)}` : 'Create a lifecycle rule'}
       size="large"
       submitText={before ? 'Save' : 'Create rule'}
-      disabled={!isValid || !isComplete || (needsConfirmation && !isConfirmed)}
+      disabled={!isValid || !isComplete || !isConfirmed || versioning.data === undefined}
       command={ruleCommand(bucket, lifecycle, { before, after })}
-      onSubmit={() => saveRule(bucket, { before, after }).then(() => notify('The rule was saved.'))}
+      onSubmit={save}
       onClose={onClose}
     >
       <ColumnLayout columns={2}>
@@ -136,10 +172,10 @@ export function RuleDialog({
           Enable the rule
         </Checkbox>
       </div>
-      {isValid && <Effect bucket={bucket} rule={after} />}
-      {needsConfirmation && (
-        <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked)}>
-          Expire every object in this bucket when it is due
+      <Loaded query={versioning}>{(state) => isValid && <Effect rule={after} versioning={state} />}</Loaded>
+      {confirmation && (
+        <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked ? limits : undefined)}>
+          {confirmation}
         </Checkbox>
       )}
     </ActionModal>
@@ -147,15 +183,22 @@ export function RuleDialog({
 }
 
 /** Describes the whole rule, including the conditions and actions that the form has no field for. */
-function Effect({ bucket, rule }: BucketProps & { readonly rule: Rule }) {
-  const versioning = useSnapshot((signal) => getVersioning(bucket, signal)).data;
-  const { scope, actions } = describeRule(rule);
+function Effect({ rule, versioning }: { readonly rule: Rule; readonly versioning: Versioning }) {
+  const { scope, actions } = describeRule(rule, versioning);
   if (actions === '') return <Alert>Fill in at least one action. Leave the other fields empty.</Alert>;
-  const deletes = rule.Status === 'Enabled' && (expiresCurrent(rule) || rule.NoncurrentVersionExpiration);
+  const consequence = consequenceOf(rule, versioning);
   return (
-    <Alert type={deletes ? 'warning' : 'info'} header={scope}>
-      {actions} {deletes && 'Existing objects that are already due are deleted soon after you save.'}{' '}
-      {deletes && versioning && !rule.NoncurrentVersionExpiration && consequences[versioning]}
+    <Alert type={consequence ? 'warning' : 'info'} header={scope}>
+      {actions} {consequence && `Existing objects that are already due are deleted soon after you save. ${consequence}`}
     </Alert>
   );
+}
+
+/** Says whether the rule's deletions can be undone. Returns undefined if it deletes no version. */
+function consequenceOf(rule: Rule, versioning: Versioning): string | undefined {
+  if (rule.Status !== 'Enabled') return undefined;
+  const deletesEarlier = rule.NoncurrentVersionExpiration !== undefined && versioning !== 'Off';
+  if (deletesEarlier && (versioning === 'Enabled' || !expiresCurrent(rule)))
+    return 'The deletion of an earlier version cannot be undone.';
+  return expiresCurrent(rule) ? consequences[versioning] : undefined;
 }

@@ -1,7 +1,9 @@
 /** Describes a lifecycle rule in words. */
 import { childText, parseXml, writeXml } from '../api/xml.ts';
+import type { Versioning } from './versioning.ts';
 import type { Rule } from './lifecycle-rules.ts';
-import { countText, keyText } from './names.tsx';
+import { countText } from './names.tsx';
+import { keyText } from '../components/key-text.ts';
 
 /** Describes the conditions among the children of a rule or of its filter. */
 const describeConditions = (parent: Element): string[] =>
@@ -25,7 +27,7 @@ const describeConditions = (parent: Element): string[] =>
   });
 
 /** Describes a child of a rule, or returns undefined if that child is not an action. */
-function describeAction(element: Element): string | undefined {
+function describeAction(element: Element, versioning: Versioning): string | undefined {
   const text = (name: string) => childText(element, name);
   const days = text('Days') ?? text('NoncurrentDays') ?? text('DaysAfterInitiation');
   const date = text('Date')?.slice(0, 'YYYY-MM-DD'.length);
@@ -43,7 +45,8 @@ function describeAction(element: Element): string | undefined {
         ? 'Remove delete markers that hide no version.'
         : undefined;
     case 'NoncurrentVersionExpiration':
-      return `Permanently delete earlier versions${when}.`;
+      return versioning === 'Off'
+ ? 'No earlier versions are kept while versioning is off, so the settings for them have no effect.' : `Permanently delete earlier versions${when}.`;
     case 'AbortIncompleteMultipartUpload':
       return `Abort incomplete uploads${when}.`;
     case 'Transition':
@@ -55,12 +58,12 @@ function describeAction(element: Element): string | undefined {
   }
 }
 
-export function describeRule(rule: Rule) {
+export function describeRule(rule: Rule, versioning: Versioning = 'Unknown') {
   const element = parseXml(writeXml('Rule', rule));
   const conditions = describeConditions(element);
   return {
     isForAll: conditions.length === 0,
     scope: conditions.length === 0 ? 'All objects' : `Objects with ${conditions.join(' and ')}`,
-    actions: [...element.children].flatMap((each) => describeAction(each) ?? []).join(' '),
+    actions: [...element.children].flatMap((each) => describeAction(each, versioning) ?? []).join(' '),
   };
 }

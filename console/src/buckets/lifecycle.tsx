@@ -10,16 +10,17 @@ import { State } from '../components/state.tsx';
 import { type LifecycleProps, RuleDialog } from './lifecycle-dialog.tsx';
 import { nameOf, parseLifecycle, type Rule, ruleCommand, saveRule } from './lifecycle-rules.ts';
 import { describeRule } from './lifecycle-text.ts';
+import type { Versioning } from './versioning.ts';
 import { type BucketProps, useSetting } from './setting.tsx';
 
-export function LifecycleRules({ bucket }: BucketProps) {
+export function LifecycleRules({ bucket, versioning }: BucketProps & { readonly versioning: Versioning | undefined }) {
   const query = useSetting(bucket, 'lifecycle', parseLifecycle);
   const lifecycle = query.data;
   return (
     <ResourceTable
       title="Lifecycle rules"
       description="They delete objects automatically."
-      list={asList(query, ({ rules }) => rules.map((rule) => ({ rule, ...describeRule(rule) })))}
+      list={asList(query, ({ rules }) => rules.map((rule) => ({ rule, ...describeRule(rule, versioning) })))}
       idOf={({ rule }) => nameOf(rule)}
       selectionType="single"
       columns={[

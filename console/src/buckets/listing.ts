@@ -112,12 +112,17 @@ export const listUploads = createLister({ uploads: '' }, (xml) => ({
   'upload-id-marker': text(xml, 'NextUploadIdMarker'),
 }));
 
-/** Like `listVersions`, but only for the key that equals the prefix. It sorts before every longer key. */
-export const listVersionsOfKey: Lister = async ({ bucket, prefix }, marker, signal) => {
-  const { items = [], next } = await listVersions({ bucket, prefix }, marker, signal);
-  const own = items.filter(({ key }) => key === prefix);
-  return { items: own, next: own.length === items.length ? next : undefined };
-};
+/** Limits a listing to the key that equals the prefix. That key sorts before every longer key. */
+const ofOneKey =
+  (list: Lister): Lister =>
+  async ({ bucket, prefix }, marker, signal) => {
+    const { items = [], next } = await list({ bucket, prefix }, marker, signal);
+    const own = items.filter(({ key }) => key === prefix);
+    return { items: own, next: own.length === items.length ? next : undefined };
+  };
+
+export const listVersionsOfKey = ofOneKey(listVersions);
+export const listObjectOfKey = ofOneKey(listObjects);
 
 /** The most items that the browser holds for one prefix. */
 const MAX_ITEMS = 100_000;

@@ -2,17 +2,10 @@
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import { useState } from 'react';
-import { unpadded } from '../../../src/base/text/printable.ts';
+import { keyText } from '../components/key-text.ts';
 import { Prose } from '../components/prose.tsx';
 import { sizeText } from '../components/size.ts';
 import type { Entry, Item } from './listing.ts';
-
-/**
- * Returns a key as it is shown. A key with characters that a browser would hide, such as a trailing space, is
- * quoted and escaped, so that it cannot be mistaken for another key.
- */
-export const keyText = (key: string): string =>
-  unpadded(key) === key && !/^[ "]| $/.test(key) ? key : unpadded(JSON.stringify(key));
 
 const nouns: Record<Item['kind'], string> = {
   object: 'object',
@@ -22,9 +15,9 @@ const nouns: Record<Item['kind'], string> = {
 };
 
 /** Returns an entry's key, followed by its version ID or upload ID if it has one. */
-export function entryText(entry: Entry): string {
-  if (entry.kind === 'folder' || entry.kind === 'object') return keyText(entry.key);
-  return `${keyText(entry.key)} (${nouns[entry.kind]} ${entry.kind === 'upload' ? entry.uploadId : entry.versionId})`;
+export function entryText(entry: Entry, show = keyText): string {
+  if (entry.kind === 'folder' || entry.kind === 'object') return show(entry.key);
+  return `${show(entry.key)} (${nouns[entry.kind]} ${entry.kind === 'upload' ? entry.uploadId : entry.versionId})`;
 }
 
 export const countText = (count: number, noun: string): string =>
@@ -63,7 +56,7 @@ export function ItemList<Each>({ title, items, textOf }: ItemListProps<Each>) {
           .slice(0, shown)
           .map(textOf)
           .map((line) => (
-            <li key={line}>
+            <li key={line} className="lines">
               <Prose>{line}</Prose>
             </li>
           ))}

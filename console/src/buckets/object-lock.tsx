@@ -11,7 +11,7 @@ import { type Choice, SelectField, TextField, useDraft } from '../components/fie
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
 import { countText } from './names.tsx';
-import { type BucketProps, Setting, useSetting } from './setting.tsx';
+import { type BucketProps, getSetting, requireUnchanged, Setting, useSetting } from './setting.tsx';
 
 const MAX_PERIOD = { Days: 36_500, Years: 100 };
 const NO_RETENTION = 'none';
@@ -77,12 +77,13 @@ const modes: readonly Choice[] = [
 ];
 
 function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { readonly stored: Lock }) {
-  const [{ mode, period, unit }, change] = useDraft(stored);
+  const [seen] = useState(stored);
+  const [{ mode, period, unit }, change] = useDraft(seen);
   const [isConfirmed, setConfirmed] = useState(false);
   const hasRetention = mode !== NO_RETENTION;
   const error = hasRetention ? wholeNumberError(period, 1, MAX_PERIOD[unit]) : undefined;
   const warning = [
-    !stored.isEnabled && 'Object Lock can never be turned off, and versioning can no longer be suspended.',
+    !seen.isEnabled && 'Object Lock can never be turned off, and versioning can no longer be suspended.',
     mode === 'COMPLIANCE' && 'The retention of a version in compliance mode can never be shortened.',
   ].filter(Boolean);
   const configuration = {
@@ -90,6 +91,7 @@ function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { rea
     Rule: hasRetention ? { DefaultRetention: { Mode: mode, [unit]: Number(period) } } : undefined,
   };
   async function save(): Promise<void> {
+    requireUnchanged('the Object Lock configuration', seen, parseLock(await getSetting(bucket, 'object-lock')));
     const body = ['ObjectLockConfiguration', configuration] as const;
     await s3({ method: 'PUT', bucket, query: { 'object-lock': '' }, body });
     notify('The Object Lock configuration was saved.');
@@ -97,7 +99,7 @@ function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { rea
   return (
     <ActionModal
       title="Edit Object Lock"
-      submitText={stored.isEnabled ? 'Save' : 'Enable Object Lock'}
+      submitText={seen.isEnabled ? 'Save' : 'Enable Object Lock'}
       disabled={error !== undefined || (warning.length > 0 && !isConfirmed)}
       command={awsCommand('s3api', 'put-object-lock-configuration', {
         bucket,

@@ -6,10 +6,11 @@ import { ConfirmButton } from '../components/dialogs.tsx';
 import { notify } from '../components/notifications.tsx';
 import { LifecycleRules } from './lifecycle.tsx';
 import { ObjectLock, useLock } from './object-lock.tsx';
+import type { Versioning as VersioningState } from './versioning.ts';
 import { type BucketProps, Setting, useSetting } from './setting.tsx';
 
 const useVersioning = (bucket: string) =>
-  useSetting(bucket, 'versioning', ({ xml }) => childText(xml, 'Status') ?? 'Off');
+  useSetting(bucket, 'versioning', ({ xml }) => (childText(xml, 'Status') ?? 'Off') as VersioningState);
 
 export function Properties({ bucket }: BucketProps) {
   const versioning = useVersioning(bucket).data;
@@ -17,7 +18,7 @@ export function Properties({ bucket }: BucketProps) {
     <SpaceBetween size="l">
       <Versioning bucket={bucket} />
       <ObjectLock bucket={bucket} lacksVersioning={versioning !== undefined && versioning !== 'Enabled'} />
-      <LifecycleRules bucket={bucket} />
+      <LifecycleRules bucket={bucket} versioning={versioning} />
     </SpaceBetween>
   );
 }

@@ -1,13 +1,17 @@
 /** The dialog that re-encrypts the object versions in a bucket, as `lockholm key rekey` does. */
+import Checkbox from '@cloudscape-design/components/checkbox';
+import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useEffect, useRef, useState } from 'react';
 import {
   isComplete,
+  keyText as keyName,
   leftLines,
   type RekeyResult,
   type RequestPage,
   rekeyLines,
   rekeyRequest,
   runRekey,
+  SSE_S3,
 } from '../../../src/base/aws/rekey.ts';
 import { lockholmCommand, quote } from '../api/command.ts';
 import { kms } from '../api/kms.ts';
@@ -18,6 +22,9 @@ import { ActionModal } from '../components/form.tsx';
 import { notify, warn } from '../components/notifications.tsx';
 import { KeyField } from '../keys/key-field.tsx';
 import { AccessPreview, useAccessPreview } from './access-preview.tsx';
+import { keyText } from '../components/key-text.ts';
+import { defaultKeyOf, getEncryption } from './encryption.tsx';
+import { requireUnchanged } from './setting.tsx';
 import { amountUnder, otherKeys, versionsUnder } from './other-keys.tsx';
 
 interface RekeyProps {
@@ -27,6 +34,8 @@ interface RekeyProps {
   readonly needsKey: boolean;
   /** The key that is selected at first. */
   readonly initialKey?: string | undefined;
+  /** The bucket's default key or SSE_S3, as the page shows it. It is selected in place of `initialKey`. */
+  readonly bucketKey?: string | undefined;
 }
 
 /**
@@ -47,31 +56,55 @@ export function RekeyStep({ command }: { readonly command: string }) {
   );
 }
 
-export const RekeyButton = ({ disabled = false, ...props }: RekeyProps & { readonly disabled?: boolean }) => (
-  <DialogButton text="Re-encrypt" disabled={disabled}>
-    {(onClose) => <RekeyDialog {...props} onClose={onClose} />}
-  </DialogButton>
-);
+/** The key of a re-encryption that has not finished. Undefined keeps each version's key. */
+interface Attempt {
+  readonly key: string | undefined;
+}
 
-function RekeyDialog({ name, needsKey, initialKey, onClose }: RekeyProps & DialogProps) {
-  const [key, setKey] = useState(initialKey);
+/**
+ * After a failure, the dialog opens with the same key again. The bucket's default key would be the wrong
+ * choice, because it is still the old key if the failure came at the start.
+ */
+export function RekeyButton({ disabled = false, ...props }: RekeyProps & { readonly disabled?: boolean }) {
+  const [unfinished, setUnfinished] = useState<Attempt>();
+  return (
+    <DialogButton text="Re-encrypt" disabled={disabled}>
+      {(onClose) => <RekeyDialog {...props} unfinished={unfinished} onAttempt={setUnfinished} onClose={onClose} />}
+    </DialogButton>
+  );
+}
+
+interface RekeyDialogProps extends RekeyProps, DialogProps {
+  readonly unfinished: Attempt | undefined;
+  /** Receives the attempt when it starts, and undefined when it has finished. */
+  readonly onAttempt: (attempt: Attempt | undefined) => void;
+}
+
+function RekeyDialog({ name, needsKey, initialKey, bucketKey, unfinished, onAttempt, onClose }: RekeyDialogProps) {
+  const [seen] = useState(bucketKey);
+  const [key, setKey] = useState(unfinished ? unfinished.key : (seen ?? initialKey));
   const [progress, setProgress] = useState('');
   const preview = useAccessPreview(name, key);
   const running = useRef<AbortController>(undefined);
   useEffect(() => () => running.current?.abort(), []);
 
-  function run(): Promise<void> {
+  async function run(): Promise<void> {
     running.current = new AbortController();
-    return rekey(name, key, running.current.signal, setProgress);
+    const { signal } = running.current;
+    // The key becomes the default, so a move to the former default would undo another user's change.
+    if (seen !== undefined && key === seen)
+      requireUnchanged('the default encryption', seen, defaultKeyOf(await getEncryption(name)) ?? SSE_S3);
+    onAttempt({ key });
+    await rekey(name, key, signal, setProgress);
+    onAttempt(undefined);
   }
 
-  const words = key === undefined ? 'key rekey' : `key rekey --key ${quote(key)}`;
   return (
     <ActionModal
       title={`Re-encrypt ${name}`}
       submitText="Re-encrypt"
       disabled={key === '' || (needsKey && key === undefined) || preview.isLoading}
-      command={lockholmCommand(words, name)}
+      command={lockholmCommand(commandWords(key), name)}
       onSubmit={run}
       onClose={onClose}
     >
@@ -79,18 +112,47 @@ function RekeyDialog({ name, needsKey, initialKey, onClose }: RekeyProps & Dialo
         The server encrypts every version again, and keeps ids, dates, tags and locks. If a whole bucket moves
         to a key, that becomes its default. Closing this dialog stops the work, and starting again resumes it.
       </div>
-      <KeyField
-        defaultLabel={
-          needsKey ? 'Choose the new key' : 'The newest key material of each version’s current key'
-        }
-        value={key}
-        onChange={setKey}
-      />
+      {seen === SSE_S3 || key === SSE_S3 ? (
+        <SseS3Choice value={key} onChange={setKey} />
+      ) : (
+        <KeyField defaultLabel={needsKey ? 'Choose the new key' : 'The newest key material of each version’s current key'} value={key} onChange={setKey} />
+      )}
       <AccessPreview query={preview} header="This key changes who has access" />
       <div role="status">{progress}</div>
     </ActionModal>
   );
 }
+
+function commandWords(key: string | undefined): string {
+  if (key === undefined) return 'key rekey';
+  return key === SSE_S3 ? 'key rekey --sse-s3' : `key rekey --key ${quote(key)}`;
+}
+
+/** The choice of key for a bucket whose default is SSE-S3. */
+const SseS3Choice = ({
+  value,
+  onChange,
+}: {
+  readonly value: string | undefined;
+  readonly onChange: (key: string | undefined) => void;
+}) => (
+  <SpaceBetween size="l">
+    <Checkbox
+      checked={value === undefined}
+      description="Each version then gets the newest material of its key."
+      onChange={({ detail }) => onChange(detail.checked ? undefined : SSE_S3)}
+    >
+      Keep the objects under their current keys
+    </Checkbox>
+    {value !== undefined && (
+      <KeyField
+        defaultLabel="SSE-S3: S3 managed key, which no key policy restricts"
+        value={value === SSE_S3 ? undefined : value}
+        onChange={(key = SSE_S3) => onChange(key)}
+      />
+    )}
+  </SpaceBetween>
+);
 
 /**
  * Re-encrypts, and reports the result with what remains. `stop` takes effect between two pages, because the
@@ -115,16 +177,19 @@ async function rekey(
   const unchecked = (keys: readonly ObjectsUnderKey[]) =>
     `Versions not checked yet: ${Math.max(0, versionsUnder(keys) - done)}.`;
   const result = await runRekey(requestPage, show).catch(async (error: unknown) => {
-    const rest = isWholeBucket
+    // Until a version is done, the default key may still be the old key, and a count would mislead.
+    const rest = isWholeBucket && done > 0
       ? await describeKeys(bucket, key ? underOtherKeys : unchecked)
       : `Versions done: ${done}.`;
-    const choice = isWholeBucket && key ? '' : ', with the same choice of key';
+    const choice = key === undefined ? 'the same choice of key' : await withAlias(keyName(key));
     warn(
-      `The re-encryption was stopped before it had finished. ${rest} To continue, choose Re-encrypt again${choice}.`,
+      `The re-encryption was stopped before it had finished. ${rest} To continue, choose Re-encrypt again, with ${choice}.`,
     );
     throw error;
   });
   if (done + result.Left.length === 0 && !isWholeBucket) throw new Error(`No object matches ${name}.`);
+  if (key !== undefined && isComplete(result) && result.Rekeyed === 0 && result.DefaultKey === undefined)
+    return warn(`Nothing was moved. Every version is under ${await withAlias(keyName(key))} already.`);
   // With a key, the result itself lists the versions that are not under it.
   const rest = isWholeBucket && !key ? await describeKeys(bucket, underOtherKeys) : '';
   (isComplete(result) && rest === '' ? notify : warn)(
@@ -135,7 +200,7 @@ async function rekey(
 /** Returns the summary of a re-encryption, with the failures first. */
 async function resultLines({ Left, DefaultKey, ...counts }: RekeyResult): Promise<readonly string[]> {
   const failures = await Promise.all(
-    Left.map(async (left) => leftLines({ ...left, Reason: await withAlias(left.Reason) })),
+    Left.map(async (left) => leftLines({ ...left, Reason: await withAlias(left.Reason), Versions: left.Versions.map((each) => ({ ...each, Key: keyText(each.Key) })) })),
   );
   const summary = rekeyLines({
     ...counts,

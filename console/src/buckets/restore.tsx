@@ -13,7 +13,8 @@ import { Time } from '../components/time.tsx';
 import { useSnapshot } from './dialog-hooks.tsx';
 import { EncryptionKey } from './encryption.tsx';
 import { listAll, listVersionsOfKey, NULL_VERSION, type Version } from './listing.ts';
-import { entryText, keyText } from './names.tsx';
+import { entryText } from './names.tsx';
+import { keyText } from '../components/key-text.ts';
 import { headObject } from './object-encryption.tsx';
 import { getVersioning, requireVersioning } from './versioning.ts';
 

@@ -9,7 +9,8 @@ import { useEffect, useEffectEvent, useState } from 'react';
 import { Actions } from '../components/details.tsx';
 import { Loading } from '../components/loaded.tsx';
 import { sizeText } from '../components/size.ts';
-import { countText, keyText } from './names.tsx';
+import { countText } from './names.tsx';
+import { keyText } from '../components/key-text.ts';
 
 /** A chosen file or folder. */
 interface Source {

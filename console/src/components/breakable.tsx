@@ -1,12 +1,15 @@
 import type { ReactNode } from 'react';
+import { hasRightToLeft } from './key-text.ts';
 
 /**
- * Lets a text with a long word, such as an ARN, wrap anywhere in a table, so that it does not push other
- * columns out of view. Other texts are left alone, because a crowded table would break their words too.
+ * Prepares a text for a table. A long word, such as an ARN, may wrap anywhere, so that it does not push other
+ * columns out of view. Shorter words are left alone, because a crowded table would break them too. Repeated
+ * spaces are kept, and right-to-left text gets its own direction.
  */
-export const breakable = (content: ReactNode): ReactNode =>
-  typeof content === 'string' && /\S{21}/.test(content) ? (
-    <span className="breakable">{content}</span>
-  ) : (
-    content
-  );
+export function breakable(content: ReactNode): ReactNode {
+  if (typeof content !== 'string') return content;
+  const className = [/\S{21}/.test(content) && 'breakable', content.includes('  ') && 'lines']
+    .filter(Boolean)
+    .join(' ');
+  return className !== '' || hasRightToLeft(content) ? <bdi className={className}>{content}</bdi> : content;
+}

@@ -8,9 +8,11 @@ import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Header from '@cloudscape-design/components/header';
 import Pagination from '@cloudscape-design/components/pagination';
+import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import Table, { type TableProps } from '@cloudscape-design/components/table';
 import TextFilter from '@cloudscape-design/components/text-filter';
-import { type ReactNode, useMemo, useState } from 'react';
+import { useQueryClient } from '@tanstack/react-query';
+import { type ReactNode, useEffect, useEffectEvent, useMemo, useState } from 'react';
 import type { List } from '../api/queries.ts';
 import { breakable } from './breakable.tsx';
 import { Actions } from './details.tsx';
@@ -69,22 +71,15 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
     actions,
     variant = 'container',
   } = props;
-  const [sorting, setSorting] = useState<{ header: string; isDescending: boolean }>();
-  const sorted = useSorted(list.items, columns, sorting);
-  const { items, filteredItemsCount, collectionProps, filterProps, paginationProps } = useCollection(sorted, {
-    filtering: { filteringFunction: (item, text) => matches(item, columns, text) },
-    pagination: { pageSize: PAGE_SIZE },
-    selection: { trackBy: idOf },
-  });
-  // The selection holds old copies of the items, so look up the current ones by id.
-  const selectedIds = new Set(collectionProps.selectedItems?.map(idOf));
-  const selected = items.filter((item) => selectedIds.has(idOf(item)));
+  const client = useQueryClient();
+  const { collection, sorting, sortBy, selected, clearSelection } = useRows(props);
+  const { items, filteredItemsCount, collectionProps, filterProps, paginationProps } = collection;
+  const selectedElsewhere = selected.filter((item) => !items.includes(item)).length;
   const noun = title.replace(/^[A-Z](?=[a-z])/, (first) => first.toLowerCase());
   const failure = list.error && <ErrorAlert error={list.error} onRetry={list.refresh} />;
   const hasItems = list.items.length > 0;
-  const noMatch = list.loadMore
-    ? `The search covers only the ${noun} that are loaded so far, and none of them matches.`
-    : 'Nothing matches the search.';
+  const partialWork = [sorting && 'sorted', filterProps.filteringText.trim() && 'searched'].filter(Boolean);
+  const noMatch = list.loadMore ? `None of the loaded ${noun} matches the search.` : 'Nothing matches the search.';
   const count = `(${(props.count ?? list.items.length).toLocaleString('en')}${list.loadMore ? '+' : ''})`;
   return (
     <Table
@@ -106,7 +101,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
         sortingDescending: sorting.isDescending,
       })}
       onSortingChange={({ detail }) =>
-        setSorting({
+        sortBy({
           header: detail.sortingColumn.sortingField ?? '',
           isDescending: detail.isDescending ?? false,
         })
@@ -127,6 +122,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
         )
       }
       header={
+        <>
         <Header
           {...(!list.isPending && (hasItems || !failure) && { counter: count })}
           description={description}
@@ -137,7 +133,8 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
                 formAction="none"
                 ariaLabel={`Refresh ${noun}`}
                 loading={list.isFetching}
-                onClick={list.refresh}
+                // Reload the whole page, because its cells and panels would otherwise contradict the list.
+                onClick={() => void client.invalidateQueries()}
               />
               {actions?.(selected)}
             </Actions>
@@ -145,6 +142,22 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
         >
           {title}
         </Header>
+        {list.loadMore && partialWork.length > 0 && (
+          <Box padding={{ bottom: 'xs' }}>
+            <StatusIndicator type="warning">
+              Only the {list.items.length.toLocaleString('en')} rows that are loaded so far are {partialWork.join(' and ')}. To include others, choose Load more.
+            </StatusIndicator>
+          </Box>
+        )}
+        {selectedElsewhere > 0 && (
+          <Box padding={{ bottom: 'xs' }}>
+            {selected.length} selected, including {selectedElsewhere} on other pages.{' '}
+            <Button variant="inline-link" formAction="none" onClick={clearSelection}>
+              Clear selection
+            </Button>
+          </Box>
+        )}
+        </>
       }
       filter={
         props.filter ??
@@ -170,10 +183,42 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
   );
 }
 
+interface Sorting {
+  readonly header: string;
+  readonly isDescending: boolean;
+}
+
+/**
+ * Sorts, searches, pages and selects the rows. A row stays selected on another page, but not once it has left
+ * the list or the search hides it.
+ */
+function useRows<Item>({ list, columns, idOf }: ResourceTableProps<Item>) {
+  const [sorting, setSorting] = useState<Sorting>();
+  const collection = useCollection(useSorted(list.items, columns, sorting), {
+    filtering: { filteringFunction: (item, text) => matches(item, columns, text) },
+    pagination: { pageSize: PAGE_SIZE },
+    selection: { trackBy: idOf, keepSelection: true },
+  });
+  const { actions, allPageItems, collectionProps } = collection;
+  // The selection holds old copies of the items, so look up the current ones by id.
+  const selectedIds = new Set(collectionProps.selectedItems?.map(idOf));
+  const selected = selectedIds.size === 0 ? [] : allPageItems.filter((item) => selectedIds.has(idOf(item)));
+  if (selected.length < selectedIds.size) actions.setSelectedItems(selected);
+  const showFirstPage = useEffectEvent(() => actions.setCurrentPage(1));
+  useEffect(() => {
+    if (list.isPending) showFirstPage();
+  }, [list.isPending]);
+  function sortBy(chosen: Sorting): void {
+    setSorting(chosen);
+    actions.setCurrentPage(1);
+  }
+  return { collection, sorting, sortBy, selected, clearSelection: () => actions.setSelectedItems([]) };
+}
+
 function useSorted<Item>(
   items: readonly Item[],
   columns: readonly Column<Item>[],
-  sorting: { header: string; isDescending: boolean } | undefined,
+  sorting: Sorting | undefined,
 ): readonly Item[] {
   const value = columns.find(({ header }) => header === sorting?.header)?.value;
   const sign = sorting?.isDescending ? -1 : 1;
