@@ -20,6 +20,19 @@ export class ServiceError extends Error {
   }
 }
 
+/**
+ * An error whose message must stay that of AWS, with a `detail` that names the invalid part of the input. The
+ * JSON protocol sends it in the member `Detail`, which SDKs ignore.
+ */
+export class DetailedError extends ServiceError {
+  readonly detail: string;
+
+  constructor(code: string, message: string, detail: string) {
+    super(code, message);
+    this.detail = detail;
+  }
+}
+
 /** Creates the ValidationException for invalid input. */
 export const validationError = (message: string): ServiceError =>
   new ServiceError('ValidationException', message);

@@ -69,7 +69,7 @@ type RequiredElement = 'Statement' | 'Principal' | 'Action' | 'Resource';
  */
 export type PolicyDefect =
   | { readonly kind: 'missing-element'; readonly element: RequiredElement }
-  | { readonly kind: 'invalid-principal' }
+  | { readonly kind: 'invalid-principal'; readonly principal: string }
   | { readonly kind: 'invalid-value' };
 
 /** Thrown for an invalid policy. The message names the offending element. */
@@ -278,11 +278,9 @@ function readPrincipal(statement: Fields, where: string, attachment: Attachment)
 function readNames(kind: string, names: unknown, where: string): Principals['values'] {
   if (!isPrincipalKind(kind)) throw new PolicyError(`Unknown kind of principal ${kind} in ${where}.`);
   return readStrings(names, `Principal ${kind} of ${where}`).map((name) => {
-    if (kind === 'AWS' && !AWS_PRINCIPAL.test(name))
-      throw iamError(`Invalid principal in policy: "AWS":${JSON.stringify(name)}`, {
-        kind: 'invalid-principal',
-      });
-    return { kind, name };
+    if (kind !== 'AWS' || AWS_PRINCIPAL.test(name)) return { kind, name };
+    const principal = `"AWS":${JSON.stringify(name)}`;
+    throw iamError(`Invalid principal in policy: ${principal}`, { kind: 'invalid-principal', principal });
   });
 }
 

@@ -133,7 +133,10 @@ test('a group gets a policy and loses it, and a user is deleted with all that it
 
   await query('iam', 'AttachUserPolicy', { UserName: 'carl', PolicyArn });
   await page.getByRole('link', { name: 'carl' }).click();
-  await sees((await openDialog(page, 'Delete user')).getByRole('listitem').first(), 'Block all access');
+  await sees(
+    (await openDialog(page, 'Delete user')).getByRole('listitem').first(),
+    'Block the user’s own access',
+  );
   await submit(dialog, 'Delete user');
   await assert.rejects(query('iam', 'GetUser', { UserName: 'carl' }), /NoSuchEntity/);
   await assert.rejects(call(), /UnrecognizedClient/);

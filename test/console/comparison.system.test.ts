@@ -53,8 +53,10 @@ test('the comparison page asks, and only the command on the server keeps the ans
   await checkPage(page, 'comparison-undeclared');
 
   const before = await declared();
-  await choose(page, 'Who runs this server?', 'We do');
   await choose(page, 'Where does the machine stand?', 'On our premises');
+  await sees(page, 'choose who runs this server');
+  assert.equal(await page.locator('.code-block').count(), 0);
+  await choose(page, 'Who runs this server?', 'We do');
   await choose(page, 'Your jurisdictions', 'German law');
   await choose(page, 'Your jurisdictions', 'Swiss law');
   await page.getByRole('columnheader', { name: 'Swiss government' }).waitFor();
@@ -110,4 +112,30 @@ test('the preview counts an earlier provider, as the answers do', async (t) => {
   await runCommand(page);
   assert.equal(await answersOn(page, 'French government'), own);
   assert.equal((await declared()).Machine, 'own');
+});
+
+test('the last country of a provider is removed, and many parties fit 1,280 pixels', async (t) => {
+  const page = await open(t, '/custody/options');
+  await page.setViewportSize({ width: 1280, height: 900 });
+  await choose(page, 'Who runs this server?', 'A provider');
+  await choose(page, 'Where does the machine stand?', 'In a cloud or data centre');
+  await field(page, 'Hosting provider').fill("O'Neill Hosting");
+  await choose(page, 'The provider’s jurisdictions', 'Swiss law');
+  await sees(page, '--provider-jurisdiction CH');
+  await runCommand(page);
+  await button(page, 'Remove Swiss law').click();
+  await runCommand(page);
+  const { Host, OperatorJurisdictions, HostJurisdictions } = await declared();
+  assert.deepEqual([Host, OperatorJurisdictions, HostJurisdictions], ["O'Neill Hosting", [], []]);
+
+  const overflowing = `[...document.querySelectorAll('.options :is(th, td)')]
+    .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.innerText)`;
+  for (const law of ['Dutch', 'Australian', 'Japanese', 'Canadian', 'Italian']) {
+    await choose(page, 'The provider’s jurisdictions', `${law} law`);
+    await answersOn(page, `${law} government`);
+    const columns = await page.getByRole('columnheader').count();
+    assert.deepEqual(await page.evaluate(overflowing), [], `${columns} columns`);
+    assert.ok(await page.evaluate('document.documentElement.scrollWidth <= 1280'));
+    if (columns === 9) await checkPage(page, 'comparison-nine-columns');
+  }
 });

@@ -106,6 +106,20 @@ test('an external key store is connected, gets a key, shows a failing proxy, and
   assert.ok(await button(page, 'Delete').isDisabled());
   await checkPage(page, 'external-store');
 
+  proxy.fault = (_reply, response) => response.writeHead(400).end('{"errorName":"InvalidStateException"}');
+  await assert.rejects(encrypt(), /The external key is not enabled/);
+  await goTo(page, '/keys');
+  await button(page, 'Refresh keys').click();
+  await sees(row(page, 'outside'), 'Unusable: refused by the proxy');
+  await link(page, 'outside').click();
+  await sees(page, 'The external key is not enabled.');
+  await checkPage(page, 'external-key-disabled');
+  proxy.fault = undefined;
+  await encrypt();
+  await button(page, 'Check again').click();
+  await page.getByText('The external key is not enabled.').waitFor({ state: 'detached' });
+  await link(page, CustomKeyStoreId).click();
+
   await submit(await openDialog(page, 'Disconnect'), 'Disconnect');
   await sees(page, 'Unusable: key store disconnected');
   await assert.rejects(encrypt(), /KMSInvalidState|KeyUnavailable/);

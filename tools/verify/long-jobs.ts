@@ -39,6 +39,8 @@ const LONG_FILES = [
   'test/cloudhsm/losses/reverted.system.test.ts',
   'test/console/accidents.system.test.ts',
   'test/console/deleted-cluster.system.test.ts',
+  'test/console/effects.system.test.ts',
+  'test/console/interruptions.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/mistakes.system.test.ts',
   'test/console/outside-services.system.test.ts',

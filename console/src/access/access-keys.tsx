@@ -42,7 +42,8 @@ export function AccessKeys({ UserName }: UserProps) {
               disabled={AccessKeyId === ''}
               {...calling(iam, 'DeleteAccessKey', { UserName, AccessKeyId }, 'The access key was deleted.')}
             >
-              Programs that sign with this key stop working. This cannot be undone.
+              Programs that sign with this key stop working, but sessions that they have begun, such as of a
+              role, continue until they expire. This cannot be undone.
             </ConfirmButton>
             <StatusButton UserName={UserName} AccessKeyId={AccessKeyId} isActive={Status !== 'Inactive'} />
             <ConfirmButton
@@ -73,8 +74,6 @@ function StatusButton({
   const verb = isActive ? 'Deactivate' : 'Activate';
   return (
     <ConfirmButton
-      // If the status changes while the dialog is open, it must close instead of reversing its effect.
-      key={verb}
       text={verb}
       title={`${verb} ${key.AccessKeyId}`}
       disabled={key.AccessKeyId === ''}

@@ -44,10 +44,14 @@ const step = <N extends NameIn<Iam>>(description: string, name: N, input: InputO
 function blockBefore(removals: readonly Step[], kind: 'User' | 'Role', name: string): readonly Step[] {
   if (removals.length === 0) return [];
   return [
-    step('Block all access, with the permissions boundary AWSDenyAll', `Put${kind}PermissionsBoundary`, {
-      ...nameInput({ kind, name }),
-      PermissionsBoundary: 'arn:aws:iam::aws:policy/AWSDenyAll',
-    }),
+    step(
+      `Block the ${kind.toLowerCase()}’s own access, with the permissions boundary AWSDenyAll`,
+      `Put${kind}PermissionsBoundary`,
+      {
+        ...nameInput({ kind, name }),
+        PermissionsBoundary: 'arn:aws:iam::aws:policy/AWSDenyAll',
+      },
+    ),
   ];
 }
 

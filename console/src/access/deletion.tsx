@@ -11,7 +11,7 @@ import { useIdentity } from '../api/session.ts';
 import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
-import { notify } from '../components/notifications.tsx';
+import { notify, warn } from '../components/notifications.tsx';
 import {
   planGroupDeletion,
   planPolicyDeletion,
@@ -20,6 +20,7 @@ import {
   type Step,
   type Steps,
 } from './deletion-plans.ts';
+import { useRoleSessions } from './role-sessions.tsx';
 
 const kinds = {
   users: {
@@ -82,6 +83,7 @@ function DeleteEntity({ kind, id, onClose }: EntityProps & DialogProps) {
   const navigate = useNavigate();
   const { arn } = useIdentity();
   const query = useQuery({ queryKey: ['deletion', kind, id], queryFn: () => plan(id, arn), gcTime: 0 });
+  const sessions = useRoleSessions(kind === 'users' ? id : undefined);
   const [done, setDone] = useState<readonly string[]>([]);
   const steps = query.isSuccess && 'last' in query.data ? query.data : undefined;
   const all = steps ? [...steps.parts, steps.last] : [];
@@ -90,8 +92,12 @@ function DeleteEntity({ kind, id, onClose }: EntityProps & DialogProps) {
 
   async function onSubmit(): Promise<void> {
     if (steps === undefined) return;
+    await sessions.requireListed();
     await runSteps(steps, ({ description }) => setDone((before) => [...before, description]));
-    notify(`The ${noun} was deleted.`);
+    // Sessions are revoked after the deletion, when the user can no longer begin new ones.
+    const remaining = await sessions.revokeChosen();
+    if (remaining) warn(`The ${noun} was deleted. ${remaining}`);
+    else notify(`The ${noun} was deleted.`);
     await navigate(`/access/${kind}`, { replace: true });
   }
 
@@ -99,8 +105,9 @@ function DeleteEntity({ kind, id, onClose }: EntityProps & DialogProps) {
     <ActionModal
       title={`Delete ${id.split('/').at(-1)}`}
       submitText={`Delete ${noun}`}
-      disabled={steps === undefined || query.isFetching}
-      command={all.map(({ command }) => command)}
+      listPath={`/access/${kind}`}
+      disabled={steps === undefined || query.isFetching || sessions.isLoading}
+      command={[...all.map(({ command }) => command), ...sessions.commands]}
       onSubmit={onSubmit}
       onClose={onClose}
     >
@@ -114,6 +121,7 @@ function DeleteEntity({ kind, id, onClose }: EntityProps & DialogProps) {
           </ol>
         )}
       </div>
+      {steps && sessions.offer}
     </ActionModal>
   );
 }

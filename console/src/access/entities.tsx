@@ -2,7 +2,7 @@
  * The pages of a user, a group and a role. Each section loads separately, because the signed-in user may have
  * permission to see only some sections.
  */
-import { useParams } from 'react-router';
+
 import { iam } from '../api/iam.ts';
 import { useCall } from '../api/queries.ts';
 import { calling, DialogButton } from '../components/dialogs.tsx';
@@ -10,6 +10,7 @@ import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AccessKeys } from './access-keys.tsx';
 import { AttachedPolicies } from './attachments.tsx';
+import { useEntityName } from './columns.tsx';
 import { DeleteEntityButton } from './deletion.tsx';
 import { DocumentPanel, type EditablePolicy } from './documents.tsx';
 import { MembershipActions } from './groups.tsx';
@@ -20,7 +21,7 @@ import { Summary } from './summary.tsx';
 import { BoundaryButtons, EditRoleDescription, IamTagsButton, RenameButton } from './summary-dialogs.tsx';
 
 export function UserPage() {
-  const { name: UserName = '' } = useParams();
+  const UserName = useEntityName();
   return (
     <Page
       key={UserName}
@@ -53,7 +54,7 @@ export function UserPage() {
 }
 
 export function GroupPage() {
-  const { name: GroupName = '' } = useParams();
+  const GroupName = useEntityName();
   return (
     <Page
       key={GroupName}
@@ -88,7 +89,7 @@ const trustPolicy = (RoleName: string): EditablePolicy => ({
 });
 
 export function RolePage() {
-  const { name: RoleName = '' } = useParams();
+  const RoleName = useEntityName();
   return (
     <Page
       key={RoleName}

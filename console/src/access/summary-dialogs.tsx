@@ -3,7 +3,15 @@ import { useState } from 'react';
 import { useNavigate } from 'react-router';
 import { iam, type Role, type Tag } from '../api/iam.ts';
 import { iamNameError, lengthError } from '../components/checks.ts';
-import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  type Change,
+  ConfirmButton,
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { EditTagsButton, TAGS_SAVED } from '../components/tags-dialog.tsx';
@@ -52,10 +60,10 @@ function Rename({ kind, name, onClose }: NamedProps<'User' | 'Group'> & DialogPr
 }
 
 /** These are the calls that each page makes, so they need no further permission. */
-const tagReaders = {
-  User: async (UserName: string) => (await iam.call('GetUser', { UserName })).User.Tags,
-  Role: async (RoleName: string) => (await iam.call('GetRole', { RoleName })).Role.Tags,
-  Policy: async (PolicyArn: string) => (await iam.call('GetPolicy', { PolicyArn })).Policy?.Tags,
+const readers = {
+  User: async (UserName: string) => (await iam.call('GetUser', { UserName })).User,
+  Role: async (RoleName: string) => (await iam.call('GetRole', { RoleName })).Role,
+  Policy: async (PolicyArn: string) => (await iam.call('GetPolicy', { PolicyArn })).Policy,
 };
 
 export function IamTagsButton({
@@ -68,7 +76,7 @@ export function IamTagsButton({
     <EditTagsButton
       tags={tags}
       ignoresCase
-      reload={() => tagReaders[kind](name)}
+      reload={async () => (await readers[kind](name))?.Tags}
       tagging={(Tags) => calling(iam, `Tag${kind}`, { ...input, Tags }, TAGS_SAVED)}
       untagging={(TagKeys) => calling(iam, `Untag${kind}`, { ...input, TagKeys }, TAGS_SAVED)}
     />
@@ -77,20 +85,32 @@ export function IamTagsButton({
 
 type BoundaryProps = NamedProps<'User' | 'Role'> & { readonly boundary: Role['PermissionsBoundary'] };
 
+const ifBoundaryUnchanged = ({ kind, name, boundary }: BoundaryProps, change: Change): Change =>
+  ifUnchanged(
+    'The permissions boundary',
+    boundary,
+    async () => (await readers[kind](name)).PermissionsBoundary,
+    change,
+  );
+
 export const BoundaryButtons = (props: BoundaryProps) => (
   <>
     {props.boundary && (
       <ConfirmButton
         text="Remove boundary"
         title={`Remove the permissions boundary of ${props.name}`}
-        {...calling(
-          iam,
-          `Delete${props.kind}PermissionsBoundary`,
-          nameInput(props),
-          'The permissions boundary was removed.',
+        {...ifBoundaryUnchanged(
+          props,
+          calling(
+            iam,
+            `Delete${props.kind}PermissionsBoundary`,
+            nameInput(props),
+            'The permissions boundary was removed.',
+          ),
         )}
       >
-        {props.name} then has all permissions that its policies allow.
+        Without {props.boundary.PermissionsBoundaryArn?.split('/').at(-1)}, {props.name} has all permissions
+        that its policies allow.
       </ConfirmButton>
     )}
     <DialogButton text="Set boundary">
@@ -99,19 +119,23 @@ export const BoundaryButtons = (props: BoundaryProps) => (
   </>
 );
 
-function SetBoundary({ boundary, onClose, ...holder }: BoundaryProps & DialogProps) {
-  const [PermissionsBoundary, setArn] = useState(boundary?.PermissionsBoundaryArn ?? '');
+function SetBoundary({ onClose, ...props }: BoundaryProps & DialogProps) {
+  const holder = useOpenedWith(props);
+  const [PermissionsBoundary, setArn] = useState(holder.boundary?.PermissionsBoundaryArn ?? '');
   return (
     <ActionModal
       title={`Set the permissions boundary of ${holder.name}`}
       submitText="Save"
       disabled={PermissionsBoundary === ''}
       onClose={onClose}
-      {...calling(
-        iam,
-        `Put${holder.kind}PermissionsBoundary`,
-        { ...nameInput(holder), PermissionsBoundary },
-        'The permissions boundary was saved.',
+      {...ifBoundaryUnchanged(
+        holder,
+        calling(
+          iam,
+          `Put${holder.kind}PermissionsBoundary`,
+          { ...nameInput(holder), PermissionsBoundary },
+          'The permissions boundary was saved.',
+        ),
       )}
     >
       <PolicyField
@@ -124,14 +148,21 @@ function SetBoundary({ boundary, onClose, ...holder }: BoundaryProps & DialogPro
 }
 
 export function EditRoleDescription({ role, onClose }: DialogProps & { readonly role: Role }) {
-  const [Description, setDescription] = useState(role.Description ?? '');
+  const seen = useOpenedWith(role.Description ?? '');
+  const read = async () => (await readers.Role(role.RoleName)).Description ?? '';
+  const [Description, setDescription] = useState(seen);
   const input = { RoleName: role.RoleName, Description };
   return (
     <ActionModal
       title="Edit description"
       submitText="Save"
       onClose={onClose}
-      {...calling(iam, 'UpdateRole', input, 'The description was saved.')}
+      {...ifUnchanged(
+        'The description',
+        seen,
+        read,
+        calling(iam, 'UpdateRole', input, 'The description was saved.'),
+      )}
     >
       <TextField
         label="Description"

@@ -8,7 +8,7 @@ import type {
 } from '../../../src/base/aws/shapes/operation-model.ts';
 import { type Dialect, fromJson, fromXml, toForm, toJson } from './codecs.ts';
 import { awsCommand, kebabCase, optionsOf } from './command.ts';
-import { type CallOptions, send } from './transport.ts';
+import { type CallOptions, readText, send } from './transport.ts';
 import { children, parseXml } from './xml.ts';
 
 export interface Client<M extends Model> {
@@ -33,7 +33,7 @@ export function createClient<M extends Model>(facts: ClientDefinition<M>): Clien
   const { name: service, command = service, protocol, model } = facts;
   const operation = (name: string) => model.operations[name] as OperationModel;
   const post = async (headers: Record<string, string>, body: string, options?: CallOptions) =>
-    (await send({ service, method: 'POST', path: '/', headers, body }, options)).text();
+    readText(await send({ service, method: 'POST', path: '/', headers, body }, options), options?.signal);
 
   async function callJson({ name, input, output }: OperationModel, value: unknown, options?: CallOptions) {
     const headers = {

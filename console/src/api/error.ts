@@ -12,6 +12,13 @@ export class ApiError extends Error {
   }
 }
 
+/** A request got no complete response, so the server may or may not have carried it out. */
+export class NoAnswerError extends Error {
+  constructor(cause?: unknown) {
+    super('The server did not answer. Check that it is running, then try again.', { cause });
+  }
+}
+
 /** A request for a bucket was sent to a Region other than the bucket's. */
 export class WrongRegionError extends Error {
   /** The bucket's Region. */

@@ -1,7 +1,7 @@
 /** The console's client for S3's REST API. */
 import { sha256 } from './codecs.ts';
 import { ApiError } from './error.ts';
-import { type CallOptions, send } from './transport.ts';
+import { type CallOptions, readText, send } from './transport.ts';
 import { childText, parseXml, writeXml, type XmlValue } from './xml.ts';
 
 export { children, childText } from './xml.ts';
@@ -33,7 +33,7 @@ export interface S3Response {
  */
 export async function s3(request: S3Request, options?: CallOptions): Promise<S3Response> {
   const response = await sendToS3(request, options);
-  const text = await response.text();
+  const text = await readText(response, options?.signal);
   const xml = text.startsWith('<') ? parseXml(text) : undefined;
   // A long operation can fail after its status 200 was sent.
   if (xml?.localName === 'Error')

@@ -6,6 +6,12 @@ import type { ConsoleConfig } from '../../../src/server/api-process/console/conf
 
 export const server: ConsoleConfig = await (await fetch('/console.json')).json();
 
+/** Returns the server's time in whole seconds, as milliseconds since the epoch. The browser's may differ. */
+export async function serverTime(): Promise<number> {
+  const { headers } = await fetch('/console.json', { cache: 'no-store' });
+  return Date.parse(headers.get('date') ?? '') || Date.now();
+}
+
 const [, first = ''] = location.pathname.split('/');
 const isRegion = /^[a-z]{2,4}(?:-[a-z]+){1,2}-[0-9]{1,2}$/.test(first);
 

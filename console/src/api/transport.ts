@@ -1,6 +1,6 @@
 /** Signs and sends requests. They all go to the console's own origin. */
 import { AwsV4Signer } from 'aws4fetch';
-import { ApiError, isSignInRefused, WrongRegionError } from './error.ts';
+import { ApiError, isSignInRefused, NoAnswerError, WrongRegionError } from './error.ts';
 import { type Credentials, region as currentRegion, renewSession, session } from './session.ts';
 import { parseXml } from './xml.ts';
 
@@ -25,8 +25,9 @@ export interface CallOptions {
 }
 
 /**
- * Signs and sends a request. Rejects with ApiError if the server returns an error. If the session has
- * expired, it waits for the user to sign in again, and then resends the request.
+ * Signs and sends a request. Rejects with ApiError if the server returns an error, and with NoAnswerError if
+ * it returns nothing. If the session has expired, it waits for the user to sign in again, and then resends
+ * the request.
  */
 export async function send(request: WireRequest, options: CallOptions = {}): Promise<Response> {
   const fixed = { ...options, region: options.region ?? currentRegion.get() };
@@ -64,39 +65,51 @@ async function sendAs(
           allHeaders: true,
         }).sign();
   const init = { ...plain, headers: signed.headers, signal: signal ?? null, cache: 'no-store' } as const;
-  const response = await fetch(signed.url, init).catch((error: unknown) => {
-    signal?.throwIfAborted();
-    throw new Error('The server did not answer. Check that it is running, then try again.', { cause: error });
-  });
-  if (!response.ok) throw await errorOf(response);
+  const response = await fetch(signed.url, init).catch(rethrowAsLost(signal));
+  if (!response.ok) throw errorOf(response, await readText(response, signal));
   return response;
 }
+
+const rethrowAsLost =
+  (signal: AbortSignal | undefined) =>
+  (error: unknown): never => {
+    signal?.throwIfAborted();
+    throw new NoAnswerError(error);
+  };
+
+/** Reads the body of a response. Rejects with NoAnswerError if the connection breaks. */
+export const readText = (response: Response, signal: AbortSignal | undefined): Promise<string> =>
+  response.text().catch(rethrowAsLost(signal));
+
+/** The statuses with which a proxy reports that it got no answer from the server. */
+const GATEWAY_STATUSES = [502, 504];
 
 /** Error codes by HTTP status, for responses to HEAD, which have no body. */
 const codesByStatus: Readonly<Record<number, string>> = { 403: 'Forbidden', 404: 'NotFound' };
 
-async function errorOf(response: Response): Promise<Error> {
+function errorOf(response: Response, body: string): Error {
   const { status } = response;
-  const { code, message } = fieldsOf(await response.text());
+  if (GATEWAY_STATUSES.includes(status)) return new NoAnswerError();
+  const { code, message = `The server answered with status ${status}.`, detail } = fieldsOf(body);
   const region = response.headers.get('x-amz-bucket-region');
   if (code === 'AuthorizationHeaderMalformed' && region !== null) return new WrongRegionError(region);
   return new ApiError(
     code ?? codesByStatus[status] ?? `HTTP ${status}`,
-    message ?? `The server answered with status ${status}.`,
+    detail ? `${message.replace(/\.$/, '')}: ${detail}` : message,
     status,
   );
 }
 
-function fieldsOf(body: string): { code?: string | undefined; message?: string | undefined } {
+/** Returns the fields of an error. S3 and KMS name the invalid part of a policy in `detail`. */
+function fieldsOf(body: string): Partial<Record<'code' | 'message' | 'detail', string | undefined>> {
   if (body.startsWith('{')) {
     const fields = JSON.parse(body);
-    return { code: fields.__type, message: fields.message ?? fields.Message };
+    return { code: fields.__type, message: fields.message ?? fields.Message, detail: fields.Detail };
   }
   if (!body.startsWith('<')) return {};
   const root = parseXml(body);
   const [code, message, detail] = ['Code', 'Message', 'Detail'].map(
     (name) => root.querySelector(name)?.textContent,
   );
-  // S3 names the invalid part of a bucket policy in Detail.
-  return { code, message: detail ? `${message}: ${detail}` : message };
+  return { code, message, detail };
 }

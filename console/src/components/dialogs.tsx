@@ -8,7 +8,7 @@ import type { InputOf, Model, NameIn } from '../../../src/base/aws/shapes/operat
 import type { Client } from '../api/client.ts';
 import { runnable } from '../api/command.ts';
 import { CodeBlock } from './code.tsx';
-import { type ActionFormProps, ActionModal } from './form.tsx';
+import { type ActionFormProps, ActionModal, type ActionModalProps } from './form.tsx';
 import { notify } from './notifications.tsx';
 
 export interface DialogProps {
@@ -67,18 +67,62 @@ export const calling = <M extends Model, N extends NameIn<M>>(
   onSubmit: () => client.call(name, input).then(() => notify(success)),
 });
 
+/** Reports that someone else has changed what a form is based on. `what` is a noun, such as `The tag`. */
+export const staleError = (what: string): Error =>
+  new Error(
+    `${what} has changed since it was loaded, so nothing was done. Choose Cancel to see it as it is now.`,
+  );
+
+/**
+ * Returns a change that first reads a value again, and is refused unless that still equals `seen`, the value
+ * that the user decided on. AWS's APIs have no conditional writes, so a change between the read and the write
+ * goes unnoticed.
+ */
+export const ifUnchanged = <Value,>(
+  what: string,
+  seen: Value,
+  read: () => Promise<Value>,
+  { command, onSubmit }: Change,
+): Change => ({
+  command,
+  async onSubmit() {
+    if (JSON.stringify(await read()) !== JSON.stringify(seen)) throw staleError(what);
+    return onSubmit();
+  },
+});
+
+/** Returns the value that a dialog was opened with, whatever the page has reloaded since. */
+export const useOpenedWith = <Value,>(value: Value): Value => useState(() => value)[0];
+
+type Confirmation = Change &
+  Pick<ActionFormProps, 'listPath'> & { readonly title: string; readonly children: ReactNode };
+
 /** A button that asks for confirmation and then makes a change. `children` explains the effect. */
 export const ConfirmButton = ({
   text,
   disabled = false,
-  disabledReason,
+  disabledReason = '',
   variant = 'normal',
   ...dialog
-}: ButtonProps & Change & { readonly title: string; readonly children: ReactNode }) => (
-  <DialogButton text={text} disabled={disabled} disabledReason={disabledReason} variant={variant}>
-    {(onClose) => <ActionModal {...dialog} submitText={text} onClose={onClose} />}
+}: ButtonProps & Confirmation) => (
+  // If a reload turns the button into its opposite, the dialog must close instead of reversing its effect.
+  <DialogButton key={text} text={text} disabled={disabled} disabledReason={disabledReason} variant={variant}>
+    {(onClose) => (
+      <ConfirmDialog
+        {...dialog}
+        submitText={text}
+        disabled={disabled || disabledReason !== ''}
+        onClose={onClose}
+      />
+    )}
   </DialogButton>
 );
+
+/** If a reload disables the action, for example because its row is gone, the dialog keeps its text. */
+function ConfirmDialog(props: ActionModalProps) {
+  const opened = useOpenedWith(props);
+  return props.disabled ? <ActionModal {...opened} disabled /> : <ActionModal {...props} />;
+}
 
 /**
  * A button that shows a command to run, for a task whose secret must not enter the browser. `children`
@@ -122,6 +166,7 @@ export function DeleteButton({
     <ConfirmButton
       {...dialog}
       text="Delete"
+      listPath={thenGoTo}
       title={`Delete ${name}`}
       onSubmit={() => onSubmit().then(() => navigate(thenGoTo, { replace: true }))}
     />

@@ -1,6 +1,7 @@
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
+import Link from '@cloudscape-design/components/link';
 import { ApiError, hasCode, isAccessDenied, WrongRegionError } from '../api/error.ts';
 import { switchRegion } from '../api/session.ts';
 import { Prose } from './prose.tsx';
@@ -49,6 +50,32 @@ export function ErrorAlert({ error, onRetry }: ErrorAlertProps) {
     </div>
   );
 }
+
+interface LostAnswerProps {
+  /** The page that shows whether the change was made, and the function that leaves the form for it. */
+  readonly href: string;
+  readonly onFollow: () => void;
+}
+
+/** Replaces the error of a change that got no answer, because repeating the change could do it twice. */
+export const LostAnswerAlert = ({ href, onFollow }: LostAnswerProps) => (
+  <div role="alert">
+    <Alert type="warning" header="The server did not answer">
+      The first attempt may have worked, and another one could repeat the change.{' '}
+      <Link
+        variant="primary"
+        href={href}
+        onFollow={(event) => {
+          event.preventDefault();
+          onFollow();
+        }}
+      >
+        Check the list
+      </Link>{' '}
+      before you try again.
+    </Alert>
+  </div>
+);
 
 function WrongRegion({ error: { message, region } }: { readonly error: WrongRegionError }) {
   const reopen = () => switchRegion(region, location.pathname.replace(/^\/[^/]*/, '') + location.search);

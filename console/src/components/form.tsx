@@ -1,7 +1,7 @@
 /**
  * Forms that submit a change to the server, on a page or in a dialog. Each shows the equivalent command,
  * keeps its input after an error and while the user renews an expired sign-in, and asks before it discards
- * the input.
+ * the input. While a change runs, Cancel is disabled unless it would stop the change.
  */
 
 import Box from '@cloudscape-design/components/box';
@@ -11,8 +11,10 @@ import Modal from '@cloudscape-design/components/modal';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMutation, useQueryClient } from '@tanstack/react-query';
 import { type ReactNode, useId, useRef } from 'react';
+import { useHref, useLocation, useNavigate } from 'react-router';
+import { NoAnswerError } from '../api/error.ts';
 import { EquivalentCommand } from './code.tsx';
-import { ErrorAlert } from './error-alert.tsx';
+import { ErrorAlert, LostAnswerAlert } from './error-alert.tsx';
 import { SubmissionContext } from './fields.tsx';
 import { useUnsaved } from './unsaved.tsx';
 
@@ -61,6 +63,10 @@ export interface ActionFormProps {
   /** Returns whether a field shows an error of `onSubmit`, so that the form does not repeat it. */
   readonly isFieldError?: (error: Error) => boolean;
   readonly onCancel?: () => void;
+  /** Whether closing the form stops a change that is running, and the change then reports what it has done. */
+  readonly canStop?: boolean;
+  /** The page that shows the result of the change, unless cancelling the form leads there. */
+  readonly listPath?: string;
   readonly disabled?: boolean;
   readonly children?: ReactNode;
 }
@@ -90,11 +96,28 @@ function useChanged(command: ActionFormProps['command']) {
   };
 }
 
+/** Shows the error of a change. `close` leaves the form, for the list from which it was opened. */
+export function SubmitError({
+  error,
+  listPath,
+  close,
+}: {
+  readonly error: Error;
+  readonly listPath?: string | undefined;
+  readonly close?: (() => void) | undefined;
+}) {
+  const { pathname, search } = useLocation();
+  const navigate = useNavigate();
+  const path = listPath ?? pathname.replace(/\/_?create$/, '') + search;
+  const href = useHref(path);
+  if (!(error instanceof NoAnswerError)) return <ErrorAlert error={error} />;
+  return <LostAnswerAlert href={href} onFollow={(!listPath && close) || (() => void navigate(path))} />;
+}
+
 /** With `closeDialog`, the form is in a dialog, whose Cancel button does not ask. */
-function useFormParts(
-  { submitText, command, onSubmit, isFieldError, onCancel, disabled = false, children }: ActionFormProps,
-  closeDialog?: () => void,
-) {
+function useFormParts(props: ActionFormProps, closeDialog?: () => void) {
+  const { submitText, command, onSubmit, isFieldError, onCancel, listPath, children } = props;
+  const { canStop = false, disabled = false } = props;
   const id = useId();
   const { isChanged, listeners } = useChanged(command);
   const { mutate, error, reset, isPending, leave } = useSubmit(onSubmit, isChanged, closeDialog);
@@ -123,7 +146,11 @@ function useFormParts(
           {command.length > 0 && <EquivalentCommand command={command} />}
           {error && !isFieldError?.(error) && (
             <div ref={reveal} className="form-error">
-              <ErrorAlert error={error} />
+              {canStop ? (
+                <ErrorAlert error={error} />
+              ) : (
+                <SubmitError error={error} listPath={listPath} close={cancel} />
+              )}
             </div>
           )}
         </SpaceBetween>
@@ -133,7 +160,7 @@ function useFormParts(
   const buttons = (
     <SpaceBetween direction="horizontal" size="xs">
       {cancel && (
-        <Button variant="link" formAction="none" onClick={cancel}>
+        <Button variant="link" formAction="none" disabled={isPending && !canStop} onClick={cancel}>
           Cancel
         </Button>
       )}

@@ -13,7 +13,7 @@ const questions = {
   input: { header: 'Discard your changes?', text: 'What you have entered is not saved.', leave: 'Discard' },
   task: {
     header: 'Leave before the task has finished?',
-    text: 'It may be done only in part, and you may not see its result.',
+    text: 'The server may still carry it out, in whole or in part, and you may not see its result.',
     leave: 'Leave',
   },
   secret: { header: 'Discard the secret?', text: 'It cannot be shown again.', leave: 'Discard' },

@@ -2,10 +2,12 @@
  * The page that compares the encryption options, by showing who could read the data with each option, and
  * explains the selected answer.
  */
+
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useRef, useState } from 'react';
 import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/custody-rules/levels.ts';
+import { isUndeclared } from '../../../src/custody-rules/set-up-text.ts';
 import type { CompareEncryptionResponse, SetUp } from '../api/lockholm.ts';
 import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
@@ -37,21 +39,27 @@ interface PreviewProps {
 
 function Preview({ declared, refetch }: PreviewProps) {
   const [answers, setAnswers] = useState<SetUp>();
-  // Incrementing `round` recreates the form, which resets its record of which questions were answered.
-  const [round, setRound] = useState(0);
+  const [isRunnerChosen, setRunnerChosen] = useState(false);
+  const hasRunner = isRunnerChosen || !isUndeclared(declared.SetUp);
   function reset(): void {
     setAnswers(undefined);
-    setRound(round + 1);
+    setRunnerChosen(false);
   }
   const supposed = answers && withHost(answers);
   const shown = useCustody('CompareEncryption', { SetUp: supposed });
   return (
     <div className="custody comparison">
-      <SetUpQuestions key={round} setUp={answers ?? declared.SetUp} onChange={setAnswers} />
+      <SetUpQuestions
+        setUp={answers ?? declared.SetUp}
+        hasRunner={hasRunner}
+        onChange={setAnswers}
+        onRunnerChosen={() => setRunnerChosen(true)}
+      />
       {answers && (
         <SaveAnswers
           declared={declared}
           answers={answers}
+          hasRunner={hasRunner}
           onChange={setAnswers}
           refetch={refetch}
           reset={reset}
@@ -100,7 +108,9 @@ function Comparison({
           onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
         />
       </div>
-      <OptionTable comparison={comparison} chosen={chosen} choose={choose} />
+      <div className="options-frame">
+        <OptionTable comparison={comparison} chosen={chosen} choose={choose} />
+      </div>
       <Limit />
       <div ref={panel} className="chosen" aria-live="polite">
         <Loaded query={asked}>

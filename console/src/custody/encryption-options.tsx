@@ -4,7 +4,7 @@
  * Rows are grouped by where the key is stored, and equal cells within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
-import { Fragment } from 'react';
+import { type CSSProperties, Fragment } from 'react';
 import { optionGroups, rowSpanOf } from '../../../src/custody-rules/levels.ts';
 import { optionPrice } from '../../../src/custody-rules/prices.ts';
 import type { CompareEncryptionResponse, EncryptionOption, OptionId } from '../api/lockholm.ts';
@@ -40,7 +40,11 @@ export function OptionTable({ comparison: { Parties, Options }, chosen, choose }
   // A narrow window shows only the chosen party's column.
   const look = (column: number) => (column !== chosen.column ? 'other' : '');
   return (
-    <table className="options" aria-label="Encryption options">
+    <table
+      className="options"
+      aria-label="Encryption options"
+      style={{ '--parties': Parties.length } as CSSProperties}
+    >
       <thead>
         <tr>
           <th scope="col">

@@ -28,6 +28,8 @@ interface SaveAnswersProps {
   readonly declared: CompareEncryptionResponse;
   /** The user's unsaved answers about the deployment. */
   readonly answers: SetUp;
+  /** Whether it is known who runs the server. A command must not declare the assumption of a provider. */
+  readonly hasRunner: boolean;
   readonly onChange: (answers: SetUp) => void;
   /** Reloads `declared`, and resolves with its deployment. */
   readonly refetch: () => Promise<SetUp | undefined>;
@@ -54,23 +56,27 @@ const isInForce = (answers: SetUp, declared: SetUp): boolean =>
 export const withHost = (answers: SetUp): SetUp =>
   answers.Machine === 'rented' ? { ...answers, Host: answers.Host ?? 'Hosting company' } : answers;
 
-export function SaveAnswers({ declared, answers, onChange, refetch, reset }: SaveAnswersProps) {
+export function SaveAnswers({ declared, answers, hasRunner, onChange, refetch, reset }: SaveAnswersProps) {
   const yours = answers.YourJurisdictions;
   const account = useCall(lockholm, 'GetAccountJurisdiction', {});
   const recorded = account.data?.Jurisdictions ?? declared.SetUp.YourJurisdictions;
   /** The account's own jurisdictions that the answers drop. The operator's command cannot remove them. */
   const dropped = without(recorded, yours);
   const canSave = dropped.length > 0 || without(yours, declared.SetUp.YourJurisdictions).length > 0;
-  const command = dropped.length > 0 ? undefined : declareCommand(withHost(answers), declared);
+  const command = dropped.length > 0 || !hasRunner ? undefined : declareCommand(withHost(answers), declared);
 
   async function finish(): Promise<SetUp | undefined> {
     const current = await refetch();
     if (current !== undefined && isInForce(answers, current)) reset();
     return current;
   }
-  const save = useAction(() =>
-    lockholm.call('PutAccountJurisdiction', { Jurisdictions: yours }).then(finish),
-  );
+  const save = useAction(async () => {
+    const current = account.data && (await lockholm.call('GetAccountJurisdiction', {}));
+    if (current && !isSameList(current.Jurisdictions, recorded))
+      throw new Error('Your account’s jurisdiction has changed since it was loaded, so nothing was saved.');
+    await lockholm.call('PutAccountJurisdiction', { Jurisdictions: yours });
+    await finish();
+  });
   const check = useAction(finish);
   if (account.isPending) return <Loading />;
   return (
@@ -81,7 +87,7 @@ export function SaveAnswers({ declared, answers, onChange, refetch, reset }: Sav
           {dropped.length > 0
             ? `Your account is declared to be under ${jurisdictionListText(dropped)}. To change that, choose Save jurisdiction.`
             : command === undefined
-              ? 'To get the command that saves these settings, choose where the machine stands.'
+              ? `To get the command that saves these settings, choose ${hasRunner ? 'where the machine stands' : 'who runs this server'}.`
               : 'To save these settings, run the command below on the server. Without access to the server, you can save only your account’s jurisdiction.'}
         </div>
         {save.isSuccess && !canSave && (
@@ -145,9 +151,13 @@ function declareCommand(
 ): string | undefined {
   const { RunBy, Machine, Host = '', OperatorJurisdictions, HostJurisdictions, YourJurisdictions } = setUp;
   if (Machine === 'undeclared') return undefined;
-  const option = (name: string, jurisdictions: readonly string[], party = '') =>
-    jurisdictions.length > 0 ? [name, party + jurisdictions.join()] : [];
-  const ofAccount = option('--jurisdiction', YourJurisdictions, `${account}=`);
+  // An omitted option keeps the declared list, and an empty value removes it.
+  const option = (name: string, jurisdictions: readonly string[], before: readonly string[]) =>
+    jurisdictions.length + before.length > 0 ? [name, jurisdictions.join()] : [];
+  const ofOperator = (all: readonly string[]) =>
+    option('--jurisdiction', all, declared.OperatorJurisdictions);
+  const ofAccount =
+    YourJurisdictions.length > 0 ? ['--jurisdiction', `${account}=${YourJurisdictions.join()}`] : [];
   // If you run the server, the operator's jurisdictions are yours, unless others were declared for the
   // account.
   const hasOthers =
@@ -156,13 +166,15 @@ function declareCommand(
     RunBy === 'you'
       ? [
           account === FIRST_ACCOUNT ? 'yes' : account,
-          ...option('--jurisdiction', YourJurisdictions),
+          ...ofOperator(YourJurisdictions),
           ...(hasOthers ? ofAccount : []),
         ]
-      : ['no', ...option('--jurisdiction', OperatorJurisdictions), ...ofAccount];
+      : ['no', ...ofOperator(OperatorJurisdictions), ...ofAccount];
   // The first value is the answer to `--provider` for a machine that the operator owns.
   const machine =
-    Machine === 'own' ? ['nobody'] : [Host, ...option('--provider-jurisdiction', HostJurisdictions)];
+    Machine === 'own'
+      ? ['nobody']
+      : [Host, ...option('--provider-jurisdiction', HostJurisdictions, declared.HostJurisdictions)];
   return ['lockholm', 'custody', 'declare', '--self-hosted', ...runner, '--provider', ...machine]
     .map(quoteForShell)
     .join(' ');

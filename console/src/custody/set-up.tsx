@@ -6,7 +6,6 @@
 import FormField from '@cloudscape-design/components/form-field';
 import Multiselect from '@cloudscape-design/components/multiselect';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
-import { useState } from 'react';
 import {
   allJurisdictions,
   COMPANY_COUNTRIES,
@@ -15,7 +14,6 @@ import {
 } from '../../../src/custody-rules/jurisdictions.ts';
 import {
   hasProvider,
-  isUndeclared,
   jurisdictionListText,
   providerJurisdictions,
 } from '../../../src/custody-rules/set-up-text.ts';
@@ -32,13 +30,14 @@ const jurisdictions: readonly SelectProps.Option[] = allJurisdictions
 
 interface QuestionsProps {
   readonly setUp: SetUp;
+  /** Whether it is known who runs the server. Otherwise `RunBy` is only the assumption of a provider. */
+  readonly hasRunner: boolean;
   readonly onChange: (setUp: SetUp) => void;
+  readonly onRunnerChosen: () => void;
 }
 
-export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
+export function SetUpQuestions({ setUp, hasRunner, onChange, onRunnerChosen }: QuestionsProps) {
   const { RunBy, Machine, Host, YourJurisdictions } = setUp;
-  // `RunBy` defaults to `provider`, so track separately whether the user has answered that question.
-  const [hasRunner, setHasRunner] = useState(!isUndeclared(setUp));
   const theirs = providerJurisdictions(setUp);
   // One question sets the jurisdictions of both the operator and the hosting provider.
   const change = (part: Partial<SetUp>, all = theirs) =>
@@ -52,7 +51,7 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
         words={{ you: 'We do', provider: 'A provider' }}
         value={hasRunner ? RunBy : undefined}
         onChange={(next) => {
-          setHasRunner(true);
+          onRunnerChosen();
           change({ RunBy: next });
         }}
       />

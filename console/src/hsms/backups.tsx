@@ -74,6 +74,7 @@ function BackupActions({ backup }: { readonly backup: Backup | undefined }) {
       </ConfirmButton>
       <ConfirmButton
         text="Restore"
+        listPath="/hsms"
         title={`Create a cluster from ${BackupId}`}
         disabled={BackupState !== 'READY'}
         {...calling(
@@ -88,7 +89,6 @@ function BackupActions({ backup }: { readonly backup: Backup | undefined }) {
         stores do not change.
       </ConfirmButton>
       <ConfirmButton
-        key={String(NeverExpires)}
         text={NeverExpires ? 'Let expire' : 'Never expire'}
         title={`Change the retention of ${BackupId}`}
         disabled={BackupState !== 'READY'}

@@ -1,11 +1,19 @@
 /** The buttons that change an HSM cluster's backup retention and tags, and add an HSM to it. */
+
 import { useState } from 'react';
 import { type Cluster, cloudhsm } from '../api/cloudhsm.ts';
 import { wholeNumberError } from '../components/checks.ts';
-import { calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { SelectField, TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { EditTagsButton, TAGS_SAVED } from '../components/tags-dialog.tsx';
+import { loadCluster } from './queries.ts';
 
 interface ClusterProps {
   readonly cluster: Cluster;
@@ -21,12 +29,7 @@ export function ClusterSettingsButtons({ cluster }: ClusterProps) {
       <EditTagsButton
         // The server reserves these tags for the cluster's settings.
         tags={TagList.filter(({ Key }) => !Key.startsWith('lockholm:'))}
-        reload={async () => {
-          const { Clusters } = await cloudhsm.call('DescribeClusters', {
-            Filters: { clusterIds: [ResourceId] },
-          });
-          return Clusters?.[0]?.TagList;
-        }}
+        reload={async () => (await loadCluster(ResourceId))?.TagList}
         tagging={(tags) => calling(cloudhsm, 'TagResource', { ResourceId, TagList: tags }, TAGS_SAVED)}
         untagging={(TagKeyList) => calling(cloudhsm, 'UntagResource', { ResourceId, TagKeyList }, TAGS_SAVED)}
       />
@@ -35,7 +38,8 @@ export function ClusterSettingsButtons({ cluster }: ClusterProps) {
 }
 
 function EditRetention({ cluster, onClose }: ClusterProps & DialogProps) {
-  const { ClusterId = '', BackupRetentionPolicy: { Value: stored = '' } = {} } = cluster;
+  const { ClusterId = '', BackupRetentionPolicy: { Value: stored = '' } = {} } = useOpenedWith(cluster);
+  const read = async () => (await loadCluster(ClusterId))?.BackupRetentionPolicy?.Value ?? '';
   const [Value, setDays] = useState(stored);
   const error = wholeNumberError(Value, 7, 379);
   const input = { ClusterId, BackupRetentionPolicy: { Type: 'DAYS', Value } } as const;
@@ -45,7 +49,12 @@ function EditRetention({ cluster, onClose }: ClusterProps & DialogProps) {
       submitText="Save"
       disabled={error !== undefined}
       onClose={onClose}
-      {...calling(cloudhsm, 'ModifyCluster', input, 'The backup retention was saved.')}
+      {...ifUnchanged(
+        'The retention',
+        stored,
+        read,
+        calling(cloudhsm, 'ModifyCluster', input, 'The backup retention was saved.'),
+      )}
     >
       <TextField
         label="Retention in days"
@@ -82,7 +91,7 @@ function AddHsm({ cluster: { ClusterId = '', SubnetMapping = {} }, onClose }: Cl
     >
       <div>
         The HSM gets the keys from the cluster’s other HSMs, or from a backup if there are none. With manual
-        unlock, it first waits for a command that needs your secrets, which the table then shows.
+        unlock, it first waits for a command that needs your secrets, which this page then shows.
       </div>
       <SelectField
         label="Availability Zone"

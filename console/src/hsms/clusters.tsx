@@ -38,6 +38,10 @@ function quorumOf({ TagList = [] }: Cluster): string {
   return size === undefined ? 'None' : `${size} administrators must approve an export`;
 }
 
+/** The API's message for a locked HSM has a command that needs the cluster's profile on the user's machine. */
+const problemOf = ({ StateCode, StateMessage = '-' }: Hsm): string =>
+  StateCode === 'LOCKED' ? 'Locked. For the command, choose Unlock at the top of this page.' : StateMessage;
+
 const stateColumn: Column<Hsm> = {
   header: 'State',
   value: (each) => inWords(each.State),
@@ -119,8 +123,8 @@ export function ClusterPage() {
 
 const UnlockButton = ({ command, hint }: ReturnType<typeof unlockStep>) => (
   <CommandButton text="Unlock" title="Unlock the HSMs" command={command}>
-    After a restart, HSMs in manual unlock mode wait for their unlock code, which never enters the browser.{' '}
-    {hint}
+    After a restart or a restore, HSMs in manual unlock mode wait for their unlock code, which never enters
+    the browser. {hint}
   </CommandButton>
 );
 
@@ -159,7 +163,7 @@ function ClusterParts({ cluster, backends }: { readonly cluster: Cluster; readon
           stateColumn,
           { header: 'Address', value: ({ EniIp }) => EniIp },
           { header: 'Zone', value: ({ AvailabilityZone }) => AvailabilityZone },
-          { header: 'Problem', cell: ({ StateMessage = '-' }) => <Prose>{StateMessage}</Prose> },
+          { header: 'Problem', cell: (hsm) => <Prose>{problemOf(hsm)}</Prose> },
         ]}
         selectionType="single"
         actions={([hsm]) => (

@@ -7,7 +7,7 @@ import { Loaded } from '../components/loaded.tsx';
 /** The part of the custody report that is shown here (schemas/custody-report.json). */
 interface Report {
   readonly subjects: readonly {
-    readonly cost: readonly { readonly what: string; readonly usd: number; readonly how: string }[];
+    readonly cost: readonly { readonly usd: number; readonly how: string }[];
   }[];
 }
 
@@ -15,26 +15,28 @@ const dollars = new Intl.NumberFormat('en', { style: 'currency', currency: 'USD'
 
 /**
  * Shows what the cluster would have cost on AWS. The server meters HSM hours, and the custody report prices
- * them.
+ * them. The report's first figure is the cost so far.
  */
 export const Cost = ({ clusterId }: { readonly clusterId: string }) => (
   <Loaded query={useCall(lockholm, 'ReportCustody', { Subject: clusterId })}>
-    {(answer) => (
-      <Details
-        title="Cost so far"
-        description="What AWS would charge at its list price. Lockholm charges nothing."
-        items={Object.fromEntries(
-          ((JSON.parse(answer.Report) as Report).subjects[0]?.cost ?? []).map(({ what, usd, how }) => [
-            what,
-            <div key={what}>
-              <Box fontSize="heading-xl" fontWeight="bold">
-                {dollars.format(usd)}
-              </Box>
-              <Box variant="small">{how}</Box>
-            </div>,
-          ]),
-        )}
-      />
-    )}
+    {(answer) => {
+      const figure = (JSON.parse(answer.Report) as Report).subjects[0]?.cost[0];
+      return (
+        <Details
+          title="Cost so far"
+          description="What AWS would charge at its list price. Lockholm charges nothing."
+          items={{
+            'This cluster’s HSMs': figure && (
+              <>
+                <Box fontSize="heading-xl" fontWeight="bold">
+                  {dollars.format(figure.usd)}
+                </Box>
+                <Box variant="small">{figure.how}</Box>
+              </>
+            ),
+          }}
+        />
+      );
+    }}
   </Loaded>
 );

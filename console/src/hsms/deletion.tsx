@@ -6,10 +6,17 @@ import Checkbox from '@cloudscape-design/components/checkbox';
 import { useState } from 'react';
 import { type Cluster, cloudhsm, type Hsm } from '../api/cloudhsm.ts';
 import { kms } from '../api/kms.ts';
-import { calling, DeleteButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  calling,
+  DeleteButton,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { useKeys } from '../keys/key.tsx';
-import { useBackends } from './queries.ts';
+import { loadCluster, useBackends } from './queries.ts';
 
 /** Returns why KMS would refuse to delete a key store, as far as the user may see that. */
 function useStoreRefusal(id: string): string | undefined {
@@ -65,17 +72,27 @@ export const DeleteHsmButton = (props: HsmProps) => (
   </DialogButton>
 );
 
-function DeleteHsm({ cluster: { ClusterId = '', Hsms = [] }, hsm, onClose }: HsmProps & DialogProps) {
-  const HsmId = hsm?.HsmId ?? '';
+const isLastWorking = ({ Hsms = [] }: Cluster, id: string): boolean =>
+  !Hsms.some((other) => other.HsmId !== id && other.State === 'ACTIVE' && !other.StateCode);
+
+function DeleteHsm({ cluster, hsm, onClose }: HsmProps & DialogProps) {
+  const { ClusterId = '' } = cluster;
+  const HsmId = useOpenedWith(hsm?.HsmId ?? '');
   const [isConfirmed, setConfirmed] = useState(false);
-  const isLast = !Hsms.some((other) => other.HsmId !== HsmId && other.State === 'ACTIVE' && !other.StateCode);
+  const isLast = isLastWorking(cluster, HsmId);
+  const read = async () => isLastWorking((await loadCluster(ClusterId)) ?? {}, HsmId);
   return (
     <ActionModal
       title={`Delete ${HsmId}`}
       submitText="Delete HSM"
       disabled={isLast && !isConfirmed}
       onClose={onClose}
-      {...calling(cloudhsm, 'DeleteHsm', { ClusterId, HsmId }, 'The HSM is being deleted.')}
+      {...ifUnchanged(
+        'The cluster',
+        isLast,
+        read,
+        calling(cloudhsm, 'DeleteHsm', { ClusterId, HsmId }, 'The HSM is being deleted.'),
+      )}
     >
       <div>An active cluster is backed up first. The HSM is then erased, which cannot be undone.</div>
       {isLast && (

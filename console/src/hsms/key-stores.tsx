@@ -174,7 +174,7 @@ function StoreActions({ store, problem }: { readonly store: Store; readonly prob
 }
 
 const EXTERNAL_MEANING =
-  "KMS can use the store's keys for as long as your proxy allows it, and so can the operator of the server. A failure of the proxy is shown only after a key has been used.";
+  "KMS can use the store's keys for as long as your proxy allows it, and so can the operator of the server. A failure of the proxy, or a key that is disabled there, is shown only after the key has been used.";
 
 /** ConnectCustomKeyStore succeeds even if the proxy fails, so the store's state decides what is reported. */
 async function connectExternalStore(CustomKeyStoreId: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Loads the Region's key stores and clusters. All views share these two queries, so the views agree. */
 import { useQuery } from '@tanstack/react-query';
-import { cloudhsm } from '../api/cloudhsm.ts';
+import { type Cluster, cloudhsm } from '../api/cloudhsm.ts';
 import { kms } from '../api/kms.ts';
 import { type List, loadAll } from '../api/queries.ts';
 import type { Backends } from '../usability/problems.ts';
@@ -27,6 +27,10 @@ export function useBackends(enabled = true): Backends {
   });
   return { stores, clusters };
 }
+
+/** Reads one cluster as it is now. */
+export const loadCluster = async (id: string): Promise<Cluster | undefined> =>
+  (await cloudhsm.call('DescribeClusters', { Filters: { clusterIds: [id] } })).Clusters?.[0];
 
 /** Returns a list whose refresh also reloads the backends, from which its rows get their states. */
 export const withBackends = <Item>(list: List<Item>, { stores, clusters }: Backends): List<Item> => ({

@@ -2,8 +2,17 @@
 
 import { useState } from 'react';
 import { type AliasListEntry, kms } from '../api/kms.ts';
+import { loadAll } from '../api/queries.ts';
 import { Actions } from '../components/details.tsx';
-import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  type Change,
+  ConfirmButton,
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { SelectField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
@@ -12,6 +21,18 @@ import { AliasField } from './alias-field.tsx';
 import { fullAlias, type KeyProps, shortAlias, useAliases, useKeys } from './key.tsx';
 import { keyChoice } from './key-field.tsx';
 import { ifPendingDeletion } from './refusals.ts';
+
+/** Refuses a change if the alias has left this key, because KMS would apply it to the alias's new key. */
+function ifStillOnKey(KeyId: string, alias: string, change: Change): Change {
+  async function isOnKey(): Promise<boolean> {
+    const all = await loadAll(async (Marker) => {
+      const page = await kms.call('ListAliases', { KeyId, Marker, Limit: 100 });
+      return { items: page.Aliases, next: page.NextMarker };
+    });
+    return all.some(({ AliasName }) => AliasName === alias);
+  }
+  return ifUnchanged('The alias', true, isOnKey, change);
+}
 
 export const Aliases = ({ metadata }: KeyProps) => (
   <ResourceTable
@@ -30,12 +51,16 @@ export const Aliases = ({ metadata }: KeyProps) => (
           text="Delete"
           title={`Delete ${AliasName}`}
           disabled={AliasName === ''}
-          {...calling(kms, 'DeleteAlias', { AliasName }, 'The alias was deleted.')}
+          {...ifStillOnKey(
+            metadata.KeyId,
+            AliasName,
+            calling(kms, 'DeleteAlias', { AliasName }, 'The alias was deleted.'),
+          )}
         >
           The key is kept, but applications and buckets that name it by this alias will fail.
         </ConfirmButton>
         <DialogButton text="Move" disabled={AliasName === ''}>
-          {(onClose) => <MoveAlias metadata={metadata} AliasName={AliasName} onClose={onClose} />}
+          {(onClose) => <MoveAlias metadata={metadata} name={AliasName} onClose={onClose} />}
         </DialogButton>
         <DialogButton text="Create alias" disabledReason={ifPendingDeletion(metadata)}>
           {(onClose) => <CreateAlias metadata={metadata} onClose={onClose} />}
@@ -67,11 +92,8 @@ function CreateAlias({ metadata, onClose }: KeyProps & DialogProps) {
   );
 }
 
-function MoveAlias({
-  metadata,
-  AliasName,
-  onClose,
-}: KeyProps & DialogProps & { readonly AliasName: string }) {
+function MoveAlias({ metadata, name, onClose }: KeyProps & DialogProps & { readonly name: string }) {
+  const AliasName = useOpenedWith(name);
   const [TargetKeyId, setTarget] = useState('');
   const { items, error } = useKeys();
   // KMS requires a key with the same usage, which is symmetric only if this key is.
@@ -87,7 +109,11 @@ function MoveAlias({
       submitText="Move"
       disabled={TargetKeyId === ''}
       onClose={onClose}
-      {...calling(kms, 'UpdateAlias', { AliasName, TargetKeyId }, 'The alias was moved.')}
+      {...ifStillOnKey(
+        metadata.KeyId,
+        AliasName,
+        calling(kms, 'UpdateAlias', { AliasName, TargetKeyId }, 'The alias was moved.'),
+      )}
     >
       <div>
         Applications and buckets that name this alias then use the other key, and fail if its policy does not

@@ -2,6 +2,7 @@
  * Lists the resources that would become unreadable without a KMS key. The list appears as a tab of the key's
  * page, and in the dialogs that disable or delete the key.
  */
+
 import Alert from '@cloudscape-design/components/alert';
 import Checkbox from '@cloudscape-design/components/checkbox';
 import Container from '@cloudscape-design/components/container';
@@ -14,6 +15,7 @@ import { dependencyOf, notesOf } from '../../../src/base/aws/key-dependents.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
 import { type KeyDependent, lockholm } from '../api/lockholm.ts';
 import { asList, useCall } from '../api/queries.ts';
+import { useSnapshot } from '../buckets/dialog-hooks.tsx';
 import { ActionModal, type ActionModalProps } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
@@ -105,9 +107,16 @@ export const DependentsTab = ({ metadata }: KeyProps) => (
   </Container>
 );
 
+/** Returns the Regions of the other keys that have the same material. */
+function otherRegionsOf({ Arn, MultiRegionConfiguration }: KeyMetadata): readonly string[] {
+  const { PrimaryKey, ReplicaKeys = [] } = MultiRegionConfiguration ?? {};
+  return [PrimaryKey, ...ReplicaKeys].flatMap((key) => (key?.Arn === Arn ? [] : (key?.Region ?? [])));
+}
+
 type DependentsModalProps = KeyProps &
   Omit<ActionModalProps, 'disabled'> & {
-    readonly effect: string;
+    /** Describes the change, for the key as it is when the dialog opens. */
+    readonly effect: (key: KeyMetadata) => string;
     /** The label of a box that the user must tick. */
     readonly confirmation?: string;
   };
@@ -124,10 +133,23 @@ export function DependentsModal({
   ...dialog
 }: DependentsModalProps) {
   const query = useDependents(metadata);
+  const { KeyId } = metadata;
+  const described = useSnapshot((signal) => kms.call('DescribeKey', { KeyId }, { signal }));
+  const key = described.data?.KeyMetadata ?? metadata;
+  const regions = otherRegionsOf(key);
   const [isConfirmed, setConfirmed] = useState(confirmation === undefined);
+  const isLoaded = query.isFetchedAfterMount && !described.isPending;
   return (
-    <ActionModal {...dialog} size="large" disabled={!isConfirmed || !query.isFetchedAfterMount}>
-      <Alert type="warning">{effect}</Alert>
+    <ActionModal {...dialog} size="large" disabled={!isConfirmed || !isLoaded}>
+      <Alert type="warning">{effect(key)}</Alert>
+      {regions.length > 0 && (
+        <Alert type="warning" header="This changes the key only in this Region">
+          Its related keys in {regions.join(', ')} have the same key material. While one of them is enabled,
+          it can still{' '}
+          {key.KeyUsage === 'ENCRYPT_DECRYPT' ? 'decrypt the same data' : 'be used in place of this key'}. To
+          prevent that, repeat the change in each Region, which you can open from the Regions tab.
+        </Alert>
+      )}
       <Dependents metadata={metadata} query={query} />
       {children}
       {confirmation && (

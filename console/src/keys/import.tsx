@@ -13,13 +13,13 @@ import { hasCode } from '../api/error.ts';
 import { type ImportKeyMaterialRequest, type ImportType, type KeySpec, kms } from '../api/kms.ts';
 import { useSnapshot } from '../buckets/dialog-hooks.tsx';
 import { wholeNumberError } from '../components/checks.ts';
-import type { DialogProps } from '../components/dialogs.tsx';
+import { type DialogProps, staleError, useOpenedWith } from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Time } from '../components/time.tsx';
-import { type Material, reimportTarget } from './expiry.ts';
+import { type ImportTarget, reimportTarget } from './expiry.ts';
 import type { KeyProps } from './key.tsx';
 import { toPkcs8 } from './pem.ts';
 import { type Wrapping, wrapMaterial, wrappingFor } from './wrap.ts';
@@ -54,10 +54,11 @@ export function ImportDialog({
 }: KeyProps & DialogProps & { readonly type?: ImportType; readonly materialId?: string | undefined }) {
   const { KeyId, KeySpec = 'SYMMETRIC_DEFAULT' } = metadata;
   const [file, setFile] = useState<File>();
-  const target = useSnapshot<Material>(async (signal) =>
-    type ? {} : reimportTarget(metadata, materialId, signal),
-  );
-  const { KeyMaterialId, ValidTo: currentExpiry, isUnknown = false } = target.data ?? {};
+  const selectedId = useOpenedWith(materialId);
+  const loadTarget = async (signal?: AbortSignal): Promise<ImportTarget> =>
+    type ? {} : reimportTarget(KeyId, selectedId, signal);
+  const target = useSnapshot(loadTarget);
+  const { KeyMaterialId, ValidTo: currentExpiry, isUnknown = false, enablesKey } = target.data ?? {};
   const [chosenExpires, setExpires] = useState<boolean>();
   const [typedDays, setDays] = useState<string>();
   // An unknown expiry cannot be kept, so the user has to enter a period or clear the checkbox.
@@ -99,6 +100,7 @@ export function ImportDialog({
       material.fill(0);
       content.fill(0);
     });
+    if (JSON.stringify(await loadTarget()) !== JSON.stringify(target.data)) throw staleError('The key');
     await kms
       .call('ImportKeyMaterial', { ...request, ImportToken, EncryptedKeyMaterial })
       .catch((error: unknown) => {
@@ -161,6 +163,12 @@ export function ImportDialog({
       >
         The material expires
       </Checkbox>
+      {enablesKey && (
+        <Alert type="warning">
+          Once the key has all its material, KMS enables it, even if it was disabled before.
+          {!expires && ' The material will never expire, even if it had an expiry before.'}
+        </Alert>
+      )}
       {currentExpiry !== undefined && !expires && (
         <Alert type="warning">
           This removes the material’s expiry on <Time value={currentExpiry} />.

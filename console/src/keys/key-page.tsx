@@ -11,7 +11,13 @@ import { useCall, wasDenied } from '../api/queries.ts';
 import { Copyable } from '../components/code.tsx';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details, PageTabs, type Tab } from '../components/details.tsx';
-import { calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
@@ -197,12 +203,13 @@ function Summary({ metadata, problem }: KeyProps & { readonly problem: Problem |
 }
 
 function EditDescription({ metadata, onClose }: KeyProps & DialogProps) {
-  const [Description, setDescription] = useState(metadata.Description ?? '');
-  const change = calling(
-    kms,
-    'UpdateKeyDescription',
-    { KeyId: metadata.KeyId, Description },
-    'The description was saved.',
+  const { KeyId, Description: seen = '' } = useOpenedWith(metadata);
+  const [Description, setDescription] = useState(seen);
+  const change = ifUnchanged(
+    'The description',
+    seen,
+    async () => (await kms.call('DescribeKey', { KeyId })).KeyMetadata?.Description ?? '',
+    calling(kms, 'UpdateKeyDescription', { KeyId, Description }, 'The description was saved.'),
   );
   return (
     <ActionModal title="Edit description" submitText="Save" onClose={onClose} {...change}>

@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { quote } from '../api/command.ts';
-import { kms } from '../api/kms.ts';
+import { type KeyMetadata, kms } from '../api/kms.ts';
 import { useRegion } from '../api/session.ts';
 import { wholeNumberError } from '../components/checks.ts';
 import { Actions } from '../components/details.tsx';
@@ -46,7 +46,9 @@ export function LifecycleButtons({ metadata }: KeyProps) {
               metadata={metadata}
               title="Disable the key"
               submitText="Disable"
-              effect="Until you enable it again, KMS refuses to use this key. Data keys that were already decrypted keep working."
+              effect={() =>
+                'Until you enable it again, KMS refuses to use this key. Data keys that were already decrypted keep working.'
+              }
               onClose={onClose}
               {...calling(kms, 'DisableKey', { KeyId }, 'The key is disabled.')}
             />
@@ -92,6 +94,14 @@ export function KeepKeyButton({ id, region, afterCancelling }: KeepKeyProps) {
   );
 }
 
+function deletionEffect({ MultiRegionConfiguration: related }: KeyMetadata): string {
+  const effect =
+    'The key stops working now. After the waiting period it is deleted, and the data that needs it is lost.';
+  return related?.MultiRegionKeyType === 'PRIMARY' && related.ReplicaKeys?.length
+    ? `${effect} This is a primary key, so that period begins only after its last replica is deleted.`
+    : effect;
+}
+
 function ScheduleDeletion({ metadata, onClose }: KeyProps & DialogProps) {
   const [days, setDays] = useState('30');
   const input = { KeyId: metadata.KeyId, PendingWindowInDays: Number(days) };
@@ -100,7 +110,7 @@ function ScheduleDeletion({ metadata, onClose }: KeyProps & DialogProps) {
       metadata={metadata}
       title="Schedule the deletion of the key"
       submitText="Schedule deletion"
-      effect="The key stops working now. After the waiting period it is deleted, and the data that needs it is lost."
+      effect={deletionEffect}
       confirmation="I no longer need any data that depends on this key"
       onClose={onClose}
       {...calling(kms, 'ScheduleKeyDeletion', input, 'The deletion is scheduled.')}

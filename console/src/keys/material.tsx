@@ -4,7 +4,7 @@
  */
 
 import { keySpecs } from '../../../src/base/aws/key-specs.ts';
-import { kms, type RotationsListEntry } from '../api/kms.ts';
+import { type KeyMetadata, kms, type RotationsListEntry } from '../api/kms.ts';
 import { Actions, Details } from '../components/details.tsx';
 import { calling, DialogButton } from '../components/dialogs.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
@@ -96,6 +96,11 @@ const ImportButton = ({ metadata, id }: KeyProps & { readonly id?: string | unde
   </DialogButton>
 );
 
+function deletionEffect({ KeyState }: KeyMetadata): string {
+  const forgotten = KeyState === 'Disabled' ? ', and that the key is disabled: the import enables it' : '';
+  return `There is no waiting period. If the key has used this material, it stops working until you import the same material again. Without your own copy, its data is lost. KMS forgets the material’s expiry${forgotten}.`;
+}
+
 const DeleteButton = ({
   metadata,
   id,
@@ -107,7 +112,7 @@ const DeleteButton = ({
         metadata={metadata}
         title="Delete the key material"
         submitText="Delete material"
-        effect="There is no waiting period. If the key has used this material, it stops working until you import the same material again. Without your own copy, its data is lost."
+        effect={deletionEffect}
         confirmation="I have a copy of this material, or no longer need the data"
         onClose={onClose}
         {...calling(

@@ -4,11 +4,12 @@ import Button from '@cloudscape-design/components/button';
 import Link from '@cloudscape-design/components/link';
 import { useState } from 'react';
 import { kms, type MultiRegionKey } from '../api/kms.ts';
-import { asList, useCall } from '../api/queries.ts';
+import { asList } from '../api/queries.ts';
 import { offeredRegions } from '../api/server.ts';
 import { switchRegion } from '../api/session.ts';
+import { useSnapshot } from '../buckets/dialog-hooks.tsx';
 import { Actions } from '../components/details.tsx';
-import { ConfirmButton, calling, type DialogProps } from '../components/dialogs.tsx';
+import { ConfirmButton, calling, type DialogProps, staleError } from '../components/dialogs.tsx';
 import { Fields, SelectField } from '../components/fields.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
@@ -77,19 +78,34 @@ export function Regions({ metadata }: KeyProps) {
   );
 }
 
+type ReplicaProps = KeyProps & DialogProps & { readonly related: readonly MultiRegionKey[] };
+
 /**
  * The form starts with the primary key's policy. A replica can decrypt the same data, and KMS's default
  * policy could open it to more principals.
  */
-function CreateReplica({
+const CreateReplica = (props: ReplicaProps) => (
+  <Fields title="Create a replica">
+    <Loaded query={useSnapshot(() => loadPolicy(props.metadata.KeyId))}>
+      {(policy) => <ReplicaEditor {...props} copied={policy} />}
+    </Loaded>
+  </Fields>
+);
+
+const loadPolicy = async (KeyId: string): Promise<string> =>
+  (await kms.call('GetKeyPolicy', { KeyId, PolicyName })).Policy ?? '{}';
+
+function ReplicaEditor({
   metadata: { KeyId, Description, Origin },
   related,
+  copied,
   onClose,
-}: KeyProps & DialogProps & { readonly related: readonly MultiRegionKey[] }) {
+}: ReplicaProps & { readonly copied: string }) {
   const [ReplicaRegion, setRegion] = useState('');
   const request = (Policy: string) => ({ KeyId, ReplicaRegion, Description, Policy });
 
   async function create(Policy: string): Promise<void> {
+    if ((await loadPolicy(KeyId)) !== copied) throw staleError('The primary key’s policy');
     await kms.call('ReplicateKey', request(Policy));
     const next = Origin === 'EXTERNAL' ? ' Now import the same key material into it.' : '';
     notify(`The replica was created in ${ReplicaRegion}.${next}`);
@@ -97,29 +113,23 @@ function CreateReplica({
   }
 
   return (
-    <Fields title="Create a replica">
-      <Loaded query={useCall(kms, 'GetKeyPolicy', { KeyId, PolicyName })}>
-        {({ Policy = '{}' }) => (
-          <PolicyEditor
-            initial={Policy}
-            submitText="Create replica"
-            constraintText="The replica starts with this copy of the primary key’s policy. Later changes are not copied, and neither are tags, aliases and grants."
-            disabled={ReplicaRegion === ''}
-            command={(text) => kms.command('ReplicateKey', request(text))}
-            onSubmit={create}
-            onCancel={onClose}
-          >
-            <SelectField
-              label="Replica Region"
-              choices={offeredRegions
-                .filter((each) => !related.some(({ Region }) => Region === each))
-                .map((value) => ({ value, label: value }))}
-              value={ReplicaRegion}
-              onChange={setRegion}
-            />
-          </PolicyEditor>
-        )}
-      </Loaded>
-    </Fields>
+    <PolicyEditor
+      initial={copied}
+      submitText="Create replica"
+      constraintText="The replica starts with this copy of the primary key’s policy. Later changes are not copied, and neither are tags, aliases and grants."
+      disabled={ReplicaRegion === ''}
+      command={(text) => kms.command('ReplicateKey', request(text))}
+      onSubmit={create}
+      onCancel={onClose}
+    >
+      <SelectField
+        label="Replica Region"
+        choices={offeredRegions
+          .filter((each) => !related.some(({ Region }) => Region === each))
+          .map((value) => ({ value, label: value }))}
+        value={ReplicaRegion}
+        onChange={setRegion}
+      />
+    </PolicyEditor>
   );
 }

@@ -8,7 +8,14 @@ import { type GetKeyRotationStatusResponse, kms, type RotationsListEntry } from 
 import { useCall, useList } from '../api/queries.ts';
 import { wholeNumberError } from '../components/checks.ts';
 import { Details } from '../components/details.tsx';
-import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  ConfirmButton,
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
@@ -85,11 +92,18 @@ export function Rotation({ metadata }: KeyProps) {
   );
 }
 
+const scheduleOf = (status: GetKeyRotationStatusResponse) => [
+  status.KeyRotationEnabled,
+  status.RotationPeriodInDays,
+];
+
 function EditRotation({
   metadata: { KeyId },
   status,
   onClose,
 }: KeyProps & DialogProps & { readonly status: GetKeyRotationStatusResponse }) {
+  const seen = useOpenedWith(scheduleOf(status));
+  const read = () => kms.call('GetKeyRotationStatus', { KeyId }).then(scheduleOf);
   const [isOn, setOn] = useState(status.KeyRotationEnabled ?? false);
   const [days, setDays] = useState(String(status.RotationPeriodInDays ?? 365));
   const change = isOn
@@ -101,7 +115,12 @@ function EditRotation({
       )
     : calling(kms, 'DisableKeyRotation', { KeyId }, 'Automatic rotation is off.');
   return (
-    <ActionModal title="Edit automatic rotation" submitText="Save" onClose={onClose} {...change}>
+    <ActionModal
+      title="Edit automatic rotation"
+      submitText="Save"
+      onClose={onClose}
+      {...ifUnchanged('The rotation', seen, read, change)}
+    >
       <Checkbox checked={isOn} onChange={({ detail }) => setOn(detail.checked)}>
         Rotate this key automatically
       </Checkbox>

@@ -4,7 +4,15 @@ import { kms, type Tag } from '../api/kms.ts';
 import { asList, useCall, wasDenied } from '../api/queries.ts';
 import { tagKeyError, tagValueError } from '../components/checks.ts';
 import { Actions } from '../components/details.tsx';
-import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  type Change,
+  ConfirmButton,
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { TextField, useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
@@ -13,6 +21,15 @@ import { ifPendingDeletion } from './refusals.ts';
 
 /** A key has at most 50 tags, so one page has them all. */
 const allTags = (KeyId: string) => ({ KeyId, Limit: 50 });
+
+/** Refuses a change if the tag no longer has the value that the user has seen. */
+function ifTagUnchanged(KeyId: string, seen: Tag | undefined, change: Change): Change {
+  async function read(): Promise<string | undefined> {
+    const { Tags } = await kms.call('ListResourceTags', allTags(KeyId));
+    return Tags?.find(({ TagKey }) => TagKey === seen?.TagKey)?.TagValue;
+  }
+  return ifUnchanged('The tag', seen?.TagValue, read, change);
+}
 
 export function Tags({ metadata }: KeyProps) {
   const { KeyId } = metadata;
@@ -35,17 +52,21 @@ export function Tags({ metadata }: KeyProps) {
             disabledReason={refusal}
             title="Remove the tag"
             disabled={tag === undefined}
-            {...calling(
-              kms,
-              'UntagResource',
-              { KeyId, TagKeys: tag ? [tag.TagKey] : [] },
-              'The tag was removed.',
+            {...ifTagUnchanged(
+              KeyId,
+              tag,
+              calling(
+                kms,
+                'UntagResource',
+                { KeyId, TagKeys: tag ? [tag.TagKey] : [] },
+                'The tag was removed.',
+              ),
             )}
           >
-            {`The key loses the tag ${tag?.TagKey}.`}
+            {`The key loses the tag ${tag?.TagKey}, with the value "${tag?.TagValue}".`}
           </ConfirmButton>
           <DialogButton text="Edit" disabledReason={refusal} disabled={tag === undefined}>
-            {(onClose) => tag && <SetTag metadata={metadata} tag={tag} onClose={onClose} />}
+            {(onClose) => <SetTag metadata={metadata} tag={tag} onClose={onClose} />}
           </DialogButton>
           <DialogButton text="Add tag" disabledReason={refusal}>
             {(onClose) => <SetTag metadata={metadata} onClose={onClose} />}
@@ -66,11 +87,17 @@ function conflictOf(key: string, tags: readonly Tag[] = []): string | undefined 
   );
 }
 
-function SetTag({ metadata: { KeyId }, tag, onClose }: KeyProps & DialogProps & { readonly tag?: Tag }) {
+function SetTag({
+  metadata: { KeyId },
+  onClose,
+  ...props
+}: KeyProps & DialogProps & { readonly tag?: Tag | undefined }) {
+  const tag = useOpenedWith(props.tag);
   const [draft, change] = useDraft(tag ?? { TagKey: '', TagValue: '' });
   const stored = useCall(kms, 'ListResourceTags', allTags(KeyId));
   const conflict = tag === undefined ? conflictOf(draft.TagKey, stored.data?.Tags) : undefined;
-  const { command, onSubmit } = calling(kms, 'TagResource', { KeyId, Tags: [draft] }, 'The tag was saved.');
+  const saving = calling(kms, 'TagResource', { KeyId, Tags: [draft] }, 'The tag was saved.');
+  const { command, onSubmit } = tag ? ifTagUnchanged(KeyId, tag, saving) : saving;
   const isUnreadable = wasDenied(stored);
 
   async function add(): Promise<void> {

@@ -1,8 +1,10 @@
 /** The page that creates an EBS volume, either empty or from a snapshot. */
 
 import Checkbox from '@cloudscape-design/components/checkbox';
+import { useState } from 'react';
 import { useNavigate, useSearchParams } from 'react-router';
 import { ec2, type Snapshot } from '../api/ec2.ts';
+import { hasCode, NoAnswerError } from '../api/error.ts';
 import { useCall } from '../api/queries.ts';
 import { useRegion } from '../api/session.ts';
 import { lengthError, wholeNumberError } from '../components/checks.ts';
@@ -23,6 +25,15 @@ function useForcedEncryption(source: Snapshot | undefined): string | undefined {
   return byDefault.data?.EbsEncryptionByDefault
     ? 'Your account encrypts all new volumes in this Region.'
     : undefined;
+}
+
+/** Rethrows an error of CreateVolume, with what the client token means for another attempt. */
+function explainRetry(error: unknown): never {
+  if (error instanceof NoAnswerError) throw new Error(`${error.message} That cannot create a second volume.`);
+  if (!hasCode(error, 'IdempotentParameterMismatch')) throw error;
+  throw new Error(
+    'An earlier attempt has created the volume, without your latest changes. Choose Cancel to find it in the list.',
+  );
 }
 
 /** With `?snapshot=ID`, the volume starts with the content of that snapshot. */
@@ -54,8 +65,11 @@ export function CreateVolumePage() {
     TagSpecifications: nameTag('volume', draft.name),
   };
 
+  // All attempts share one token, so the form creates at most one volume.
+  const [ClientToken] = useState(() => crypto.randomUUID());
+
   async function create(): Promise<void> {
-    const { VolumeId } = await ec2.call('CreateVolume', input);
+    const { VolumeId } = await ec2.call('CreateVolume', { ...input, ClientToken }).catch(explainRetry);
     notify('The volume was created.');
     await navigate(`/volumes/${VolumeId}`, { replace: true });
   }

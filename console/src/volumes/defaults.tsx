@@ -6,7 +6,14 @@ import { useState } from 'react';
 import { ec2 } from '../api/ec2.ts';
 import { useCall } from '../api/queries.ts';
 import { Actions, Details } from '../components/details.tsx';
-import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  ConfirmButton,
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { LoadedCell, State } from '../components/state.tsx';
 import { KeyLink } from '../keys/key.tsx';
@@ -43,7 +50,7 @@ export function VolumeDefaults() {
             </ConfirmButton>
           )}
           <DialogButton text="Change key" disabled={key.isPending}>
-            {(onClose) => <ChangeKey stored={stored} onClose={onClose} />}
+            {(onClose) => <ChangeKey shown={key.data?.KmsKeyId} onClose={onClose} />}
           </DialogButton>
         </Actions>
       }
@@ -65,8 +72,11 @@ export function VolumeDefaults() {
   );
 }
 
-function ChangeKey({ stored, onClose }: DialogProps & { readonly stored: string | undefined }) {
-  const [KmsKeyId, setKey] = useState(stored);
+/** `shown` is the present default key, or undefined if the user could not read it. */
+function ChangeKey({ shown, onClose }: DialogProps & { readonly shown: string | undefined }) {
+  const seen = useOpenedWith(shown);
+  const read = async () => (await ec2.call('GetEbsDefaultKmsKeyId', {})).KmsKeyId;
+  const [KmsKeyId, setKey] = useState(seen === MANAGED_KEY ? undefined : seen);
   const success = 'The default key was saved.';
   const change =
     KmsKeyId === undefined
@@ -78,7 +88,7 @@ function ChangeKey({ stored, onClose }: DialogProps & { readonly stored: string 
       submitText="Save"
       disabled={KmsKeyId === ''}
       onClose={onClose}
-      {...change}
+      {...(seen === undefined ? change : ifUnchanged('The default key', seen, read, change))}
     >
       <div>
         Existing volumes keep their keys. Users and applications that may not use this key can then create a

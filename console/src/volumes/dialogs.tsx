@@ -1,10 +1,18 @@
 /** The dialogs that rename a volume or a snapshot, and enlarge a volume. */
+
 import { useState } from 'react';
 import { ec2, type Volume } from '../api/ec2.ts';
 import { lengthError, wholeNumberError } from '../components/checks.ts';
-import { calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import {
+  calling,
+  DialogButton,
+  type DialogProps,
+  ifUnchanged,
+  useOpenedWith,
+} from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { nameOf } from './disk.tsx';
 
 interface NamedProps {
   readonly id: string;
@@ -15,7 +23,15 @@ export const RenameButton = (disk: NamedProps) => (
   <DialogButton text="Rename">{(onClose) => <Rename {...disk} onClose={onClose} />}</DialogButton>
 );
 
+async function loadName(id: string): Promise<string> {
+  const disks = id.startsWith('snap-')
+    ? (await ec2.call('DescribeSnapshots', { SnapshotIds: [id] })).Snapshots
+    : (await ec2.call('DescribeVolumes', { VolumeIds: [id] })).Volumes;
+  return nameOf(disks?.[0] ?? {}) ?? '';
+}
+
 function Rename({ id, name = '', onClose }: NamedProps & DialogProps) {
+  const seen = useOpenedWith(name);
   const [Value, setName] = useState(name);
   const input = { Resources: [id], Tags: [{ Key: 'Name', Value }] };
   return (
@@ -23,7 +39,12 @@ function Rename({ id, name = '', onClose }: NamedProps & DialogProps) {
       title={`Rename ${id}`}
       submitText="Rename"
       onClose={onClose}
-      {...calling(ec2, 'CreateTags', input, 'The name was saved.')}
+      {...ifUnchanged(
+        'The name',
+        seen,
+        () => loadName(id),
+        calling(ec2, 'CreateTags', input, 'The name was saved.'),
+      )}
     >
       <TextField
         label="Name"

@@ -71,18 +71,26 @@ const hsmCauses: Readonly<Record<HsmStateCode, string>> = {
 
 /**
  * Returns the command that gives a cluster's HSMs their unlock code, with a hint on running it. For a cluster
- * with a key store, that is `key-store unlock`, because `hsm unlock` needs the cluster's addresses saved on
- * the user's machine, and does not reconnect a failed key store.
+ * with a key store, or from a backup, that is `key-store unlock`, because `hsm unlock` needs the cluster's
+ * addresses saved on the user's machine, and does not reconnect a failed key store.
  */
-export function unlockStep({ ClusterId = '', TenantHosts }: Cluster, { region, stores }: Surroundings) {
-  const hasStore = stores.some((store) => store.CloudHsmClusterId === ClusterId);
-  const command = hasStore
-    ? commandIn(region, 'key-store unlock', ClusterId)
-    : `lockholm hsm unlock --cluster-id ${quote(ClusterId)}`;
-  const hint = hasStore
-    ? 'If you have moved the key store’s secrets file, add --secrets FILE.'
-    : 'The command needs the cluster’s saved profile on your machine.';
-  return { command: onTenantHosts(command, TenantHosts), hint };
+export function unlockStep(cluster: Cluster, { region, stores }: Surroundings) {
+  const { ClusterId = '', SourceBackupId, TenantHosts } = cluster;
+  const step = (command: string, hint: string) => ({ command: onTenantHosts(command, TenantHosts), hint });
+  if (stores.some((store) => store.CloudHsmClusterId === ClusterId))
+    return step(
+      commandIn(region, 'key-store unlock', ClusterId),
+      'If you have moved the key store’s secrets file, add --secrets FILE.',
+    );
+  if (SourceBackupId !== undefined)
+    return step(
+      commandIn(region, 'key-store unlock --secrets FILE', ClusterId),
+      'FILE is the secrets file of the cluster that the backup was made of. If that cluster had no such file, see docs/reference/hsm.md.',
+    );
+  return step(
+    `lockholm hsm unlock --cluster-id ${quote(ClusterId)}`,
+    'The command needs the cluster’s saved profile on your machine.',
+  );
 }
 
 const restoreStep = ({ ClusterId = '', TenantHosts }: Cluster, region: string): string =>
@@ -96,7 +104,7 @@ function hsmFault(cluster: Cluster, around: Surroundings): Fault | undefined {
   const locked = having('LOCKED');
   if (locked.length > 0) {
     const { command, hint } = unlockStep(cluster, around);
-    const advice = `A restart has locked ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
+    const advice = `These HSMs are locked after a restart or a restore: ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
     return unusable(hsmCauses.LOCKED, advice, command);
   }
   // An HSM that may still work comes before the advice to go back to a backup.

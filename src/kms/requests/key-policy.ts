@@ -4,7 +4,7 @@
  */
 import type { Target } from '@lockholm/base/aws/call';
 import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
-import { ServiceError } from '@lockholm/base/errors';
+import { DetailedError, ServiceError } from '@lockholm/base/errors';
 import { type AccountId, rootArn } from '@lockholm/base/ids';
 import { checkNewPolicy, type PolicyDocument, PolicyError, parsePolicy } from '@lockholm/policy/document';
 import type { Kms, KmsCall } from '../dependencies.ts';
@@ -171,6 +171,9 @@ async function withPrincipalIds(policy: string, { principals }: Kms): Promise<st
     return await principals.toIds(policy);
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
-    throw malformedPolicy('Policy contains a statement with one or more invalid principals.');
+    const message = 'Policy contains a statement with one or more invalid principals.';
+    throw error instanceof DetailedError
+      ? new DetailedError('MalformedPolicyDocumentException', message, error.detail)
+      : malformedPolicy(message);
   }
 }

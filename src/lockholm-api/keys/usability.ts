@@ -15,6 +15,7 @@ import {
 } from '@lockholm/base/aws/usability';
 import { describeCluster } from '@lockholm/cloudhsm';
 import {
+  arnOf,
   describeStore,
   type KeyRecord,
   type KeyState,
@@ -54,6 +55,16 @@ const faultsByState: Readonly<Record<KeyState, (key: KeyRecord) => Fault | undef
     ),
 };
 
+/** Returns the fault of a key whose external key was disabled or missing when this node last used it. */
+function refusalFault(key: KeyRecord, { kms }: UsabilityParts): Fault | undefined {
+  const refusal = kms.proxies.outcomes.latestRefusal(arnOf(key));
+  if (refusal === undefined) return undefined;
+  return unusable(
+    'refused by the proxy',
+    `The latest use of this key failed. ${refusal} The next successful use clears this state.`,
+  );
+}
+
 const STORE_ADVICE = 'Ask an administrator of the key’s custom key store.';
 
 /**
@@ -78,7 +89,7 @@ export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Pr
     const own = faultsByState[state](value);
     if (store === undefined || (own && state !== 'Unavailable')) return own;
     const { fault, missing, cluster } = await stores.getOrInsertComputed(store.id, () => checkStore(store));
-    if (cluster === undefined || !missing?.has(value.id)) return fault ?? own;
+    if (cluster === undefined || !missing?.has(value.id)) return fault ?? own ?? refusalFault(value, parts);
     const lacked = missingKeyFault(cluster, store.region);
     return (await mayInspectStores()) ? lacked : unusable(lacked.reason, STORE_ADVICE);
   }

@@ -4,7 +4,7 @@
  * `__type` and a message.
  */
 import type { Service } from '@lockholm/base/aws/call';
-import type { ServiceError } from '@lockholm/base/errors';
+import { DetailedError, type ServiceError } from '@lockholm/base/errors';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { statusOf, unknownOperation } from './errors.ts';
@@ -60,7 +60,11 @@ export class AwsJson implements Protocol {
   }
 
   errorReply(error: ServiceError): Reply {
-    const body = JSON.stringify({ __type: error.code, [messageMember(error.code)]: error.wireMessage });
+    const body = JSON.stringify({
+      __type: error.code,
+      [messageMember(error.code)]: error.wireMessage,
+      Detail: error instanceof DetailedError ? error.detail : undefined,
+    });
     return { status: statusOf(error), contentType: CONTENT_TYPE, body };
   }
 }

@@ -1,5 +1,5 @@
 /** Creates a KMS key from the input of a form. */
-import { ApiError } from '../../api/error.ts';
+import { ApiError, NoAnswerError } from '../../api/error.ts';
 import { kms } from '../../api/kms.ts';
 import { useIdentity } from '../../api/session.ts';
 import { notify, warn } from '../../components/notifications.tsx';
@@ -29,7 +29,11 @@ export async function createKey(draft: KeyDraft, root: string): Promise<string> 
       draft.origin === 'EXTERNAL' ? 'The key was created. Now import its material.' : 'The key was created.',
     );
   } catch (error) {
-    warn(`The key was created, but its alias was not. ${(error as Error).message}`);
+    warn(
+      error instanceof NoAnswerError
+        ? 'The key was created, but the server did not confirm its alias. Check the Aliases tab.'
+        : `The key was created, but its alias was not. ${(error as Error).message}`,
+    );
   }
   return TargetKeyId;
 }

@@ -18,6 +18,7 @@ export function CreateExternalKey({ storeId, onClose }: DialogProps & { readonly
     <ActionModal
       title="Create a key in this store"
       submitText="Create key"
+      listPath="/keys"
       disabled={externalKeyId === ''}
       command={commandOf(draft, root)}
       onSubmit={async () => navigate(keyPath(await createKey(draft, root)))}

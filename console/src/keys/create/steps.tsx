@@ -48,28 +48,36 @@ const specsFor = (usage: KeyUsageType) =>
     (spec) => rowOf(spec).supported && usage in rowOf(spec).algorithms,
   );
 
+/** The spec that is preselected for a usage, if that is not its first one. */
+const defaultSpecs: Readonly<Partial<Record<KeyUsageType, KeySpec>>> = {
+  GENERATE_VERIFY_MAC: 'HMAC_256',
+  ENCAPSULATE_DECAPSULATE: 'ML_KEM_768',
+};
+
+/** The origin decides who can obtain the key, so only the user changes it, even if the spec rules it out. */
+export const originError = ({ spec, origin }: KeyDraft): string | undefined =>
+  rowOf(spec).origins.includes(origin)
+    ? undefined
+    : `A key of the spec ${spec} cannot have this origin. Choose another origin, or another usage or spec.`;
+
 export function TypeStep({ draft, change, problem }: StepProps) {
-  const chooseSpec = (spec: KeySpec) =>
-    change({ spec, ...(!rowOf(spec).origins.includes(draft.origin) && { origin: 'AWS_KMS' }) });
+  const conflict = originError(draft);
   return (
     <Fields>
       <SelectField
         label="Usage"
         choices={Object.entries(usages).map(([value, label]) => ({ value: value as KeyUsageType, label }))}
         value={draft.usage}
-        onChange={(usage) => {
-          change({ usage });
-          chooseSpec(specsFor(usage)[0] ?? draft.spec);
-        }}
+        onChange={(usage) => change({ usage, spec: defaultSpecs[usage] ?? specsFor(usage)[0] ?? draft.spec })}
       />
       <SelectField
         label="Key spec"
         description="Buckets and volumes need SYMMETRIC_DEFAULT."
         choices={specsFor(draft.usage).map((value) => ({ value, label: value }))}
         value={draft.spec}
-        onChange={chooseSpec}
+        onChange={(spec) => change({ spec })}
       />
-      <FormField label="Origin of the key material">
+      <FormField label="Origin of the key material" errorText={conflict}>
         <RadioGroup
           items={originChoices.map((choice) => ({
             ...choice,
@@ -86,7 +94,7 @@ export function TypeStep({ draft, change, problem }: StepProps) {
         />
       </FormField>
       {draft.origin === 'AWS_CLOUDHSM' ? (
-        <StoreField draft={draft} change={change} problem={problem} />
+        <StoreField draft={draft} change={change} problem={conflict ? undefined : problem} />
       ) : (
         <Checkbox
           checked={draft.isMultiRegion}

@@ -2,6 +2,7 @@
  * The Create key wizard. It validates each step, shows a review, and then creates the KMS key and its alias.
  */
 
+import Button from '@cloudscape-design/components/button';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import Wizard from '@cloudscape-design/components/wizard';
@@ -11,9 +12,8 @@ import { hasCode } from '../../api/error.ts';
 import { aliasError } from '../../components/checks.ts';
 import { CodeBlock, EquivalentCommand } from '../../components/code.tsx';
 import { Details } from '../../components/details.tsx';
-import { ErrorAlert } from '../../components/error-alert.tsx';
 import { SubmissionContext, useDraft } from '../../components/fields.tsx';
-import { useSubmit } from '../../components/form.tsx';
+import { SubmitError, useSubmit } from '../../components/form.tsx';
 import { Page } from '../../components/page.tsx';
 import { filled, tagErrors } from '../../components/pairs-field.tsx';
 import { ALIAS_EXISTS } from '../alias-field.tsx';
@@ -21,20 +21,21 @@ import { keyPath, origins } from '../key.tsx';
 import { createKey, useRootArn } from './creation.ts';
 import { arnsOf, commandOf, emptyDraft, type KeyDraft, type Principals, policyOf } from './draft.ts';
 import { usePrincipals } from './principals.ts';
-import { AdministratorsStep, LabelsStep, TypeStep, UsersStep, usages } from './steps.tsx';
+import { AdministratorsStep, LabelsStep, originError, TypeStep, UsersStep, usages } from './steps.tsx';
 
 /** The step with the alias and the tags, whose fields show their own errors. */
 const LABELS_STEP = 1;
 
 /** Returns the validation error of each step, if any. */
 const problemsOf = (
-  { origin, storeId, alias, administrators, users }: KeyDraft,
+  draft: KeyDraft,
   principalsError: (principals: Principals) => string | undefined,
 ): readonly (string | undefined)[] => [
-  origin === 'AWS_CLOUDHSM' && storeId === '' ? 'Choose a key store.' : undefined,
-  aliasError(alias),
-  principalsError(administrators),
-  principalsError(users),
+  originError(draft) ??
+    (draft.origin === 'AWS_CLOUDHSM' && draft.storeId === '' ? 'Choose a key store.' : undefined),
+  aliasError(draft.alias),
+  principalsError(draft.administrators),
+  principalsError(draft.users),
 ];
 
 /**
@@ -84,6 +85,7 @@ export function CreateKeyPage() {
         allowSkipTo
         submitButtonText="Create key"
         isLoadingNextStep={isPending}
+        customPrimaryActions={isPending && <PendingButtons />}
         onNavigate={({ detail }) => goTo(detail.requestedStepIndex)}
         onCancel={() => void navigate('/keys')}
         // The lists of principals may have arrived after the user left their steps.
@@ -123,6 +125,19 @@ export function CreateKeyPage() {
   );
 }
 
+/** Replaces the wizard's buttons while the key is created, because its own Cancel cannot be disabled. */
+const PendingButtons = () => (
+  <SpaceBetween direction="horizontal" size="xs">
+    <Button variant="link" disabled>
+      Cancel
+    </Button>
+    <Button disabled>Previous</Button>
+    <Button variant="primary" loading>
+      Create key
+    </Button>
+  </SpaceBetween>
+);
+
 const Review = ({
   draft,
   root,
@@ -155,6 +170,6 @@ const Review = ({
       <CodeBlock name="policy">{JSON.stringify(policyOf(draft, root), null, 2)}</CodeBlock>
     </ExpandableSection>
     <EquivalentCommand command={commandOf(draft, root)} />
-    {error && <ErrorAlert error={error} />}
+    {error && <SubmitError error={error} listPath="/keys" />}
   </SpaceBetween>
 );

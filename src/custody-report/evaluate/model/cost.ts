@@ -78,11 +78,11 @@ export const hsmMonth = ({ present }: HsmHours): number =>
   cents((present * HOURS_PER_YEAR * prices.hsm.usd) / 12);
 
 /** Returns the cost of the metered HSM hours so far, and of the existing HSMs for a year. */
-export const hsmCosts = ({ total, present }: HsmHours): readonly Figure[] => [
+export const hsmCosts = ({ total, present }: HsmHours, of = 'the account and Region'): readonly Figure[] => [
   {
-    what: 'HSMs of the account and Region, since they were made',
+    what: `HSMs of ${of}, since they were made`,
     usd: cents(total * prices.hsm.usd),
-    how: `${total} metered hours, partial hours rounded up`,
+    how: `${total} metered hour${total === 1 ? '' : 's'}, partial hours rounded up`,
   },
   {
     what: 'existing HSMs, including locked ones, for a year',

@@ -85,7 +85,9 @@ export async function evaluateSubject(found: FoundSubject, parts: BuildParts): P
     paths: collected.paths.filter(({ origin }) => origin !== found.account).map(toReported),
     lineage: await lineages(found, collected, parts),
     ...outputCounts(found, collected),
-    cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
+    cost: found.cluster
+      ? hsmCosts(await parts.hsm.hours(found.cluster, found.cluster.id), 'this cluster')
+      : await costOf(key, parts),
     monthlyUsd: await monthlyCosts(found, parts),
   };
   return { heading, results, circumstances: circumstancesOf(found, collected) };

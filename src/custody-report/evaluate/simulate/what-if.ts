@@ -46,7 +46,7 @@ export const simulateHsms = (
   hostsForNewHsms: (account) => real.hostsForNewHsms(account),
   askExports: (again) => real.askExports(again),
   ownerOf: (id) => real.ownerOf(id),
-  hours: (place) => real.hours(place),
+  hours: (place, clusterId) => real.hours(place, clusterId),
   async clustersWithMaterial(material) {
     const id = Object.values(newClusters).find((each) => each === material.clusterId);
     const device = material.prefersHardware && (await hardwareOf(material.account));

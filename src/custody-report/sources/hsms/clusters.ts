@@ -113,8 +113,9 @@ export class Clusters implements HsmFacts {
     return reservedFor(account).length > 0 ? reservedFor(account) : reservedFor(undefined);
   }
 
-  async hours({ account, region }: AccountRegion) {
-    const own = await valuesOf(this.#parts.rows, clusterTable, `${account}/${region}/`);
+  async hours({ account, region }: AccountRegion, clusterId?: string) {
+    const all = await valuesOf(this.#parts.rows, clusterTable, `${account}/${region}/`);
+    const own = all.filter(({ id }) => clusterId === undefined || id === clusterId);
     const hsms = own.flatMap((cluster) => cluster.hsms);
     const now = this.#parts.now();
     const removed = own.reduce((sum, { meteredHours = 0 }) => sum + meteredHours, 0);

@@ -282,8 +282,11 @@ export interface HsmFacts {
    * cluster.
    */
   ownerOf(clusterId: string): Promise<AccountId | undefined>;
-  /** Returns the HSM hours of an account and Region. Partial hours are rounded up, as AWS bills them. */
-  hours(place: AccountRegion): Promise<HsmHours>;
+  /**
+   * Returns the HSM hours of an account and Region, or of one of its clusters. Partial hours are rounded up, as
+   * AWS bills them.
+   */
+  hours(place: AccountRegion, clusterId?: string): Promise<HsmHours>;
 }
 
 export interface HsmHours {

@@ -21,6 +21,8 @@ export class ProxyOutcomes {
   readonly #warn: Log;
   /** The failure and its time, by the id of each store whose latest call failed. */
   readonly #failed = new Map<string, { readonly time: number; readonly message: string }>();
+  /** The proxy's reason, by the ARN of each key whose external key was disabled or missing at its latest use. */
+  readonly #refused = new Map<string, string>();
   /** The time of the latest line in the log, by account. */
   readonly #logged = new Map<string, number>();
 
@@ -38,6 +40,11 @@ export class ProxyOutcomes {
     return failure && this.#clock.now() - failure.time < FAILING_MS ? failure.message : undefined;
   }
 
+  /** Returns the message that the caller got, if the key's external key was unusable at its latest use. */
+  latestRefusal(keyArn: string): string | undefined {
+    return this.#refused.get(keyArn);
+  }
+
   /** Counts the outcome of `work`, and returns its result or rethrows its error. */
   async ofHealthCheck<T>(store: ExternalStoreRecord, work: Promise<T>): Promise<T> {
     try {
@@ -50,15 +57,22 @@ export class ProxyOutcomes {
     }
   }
 
-  /** Like `ofHealthCheck`, and also records whether the store is failing. */
-  async ofKeyUse<T>(store: ExternalStoreRecord, work: Promise<T>): Promise<T> {
+  /**
+   * Like `ofHealthCheck`, and also records whether the store is failing, and whether the external key is
+   * unusable. `keyArn` is undefined for a key that does not exist yet.
+   */
+  async ofKeyUse<T>(store: ExternalStoreRecord, keyArn: string | undefined, work: Promise<T>): Promise<T> {
     try {
       const result = await this.ofHealthCheck(store, work);
       this.#failed.delete(store.id);
+      if (keyArn !== undefined) this.#refused.delete(keyArn);
       return result;
     } catch (error) {
-      if (error instanceof ProxyFailure && !error.isRefusal)
-        this.#failed.set(store.id, { time: this.#clock.now(), message: error.publicMessage });
+      if (!(error instanceof ProxyFailure)) throw error;
+      const { isRefusal, kind, publicMessage: message } = error;
+      if (!isRefusal) this.#failed.set(store.id, { time: this.#clock.now(), message });
+      if (keyArn !== undefined && (kind === 'key-disabled' || kind === 'key-not-found'))
+        this.#refused.set(keyArn, message);
       throw error;
     }
   }

@@ -157,7 +157,7 @@ export class XksProxies {
       kmsViaService: viaService(call),
     };
     const reply = this.#post(store, `/keys/${xksKeyId}/${action}`, { requestMetadata, ...members }, store.id);
-    return this.outcomes.ofKeyUse(store, reply.then(read));
+    return this.outcomes.ofKeyUse(store, action === 'metadata' ? undefined : keyArn, reply.then(read));
   }
 
   async #post(store: ExternalStoreRecord, suffix: string, members: Members, pool?: string): Promise<Members> {

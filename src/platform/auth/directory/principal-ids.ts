@@ -6,7 +6,9 @@
  * policy is saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide,
  * "Principal").
  */
+
 import { isUniqueId } from '@lockholm/base/aws/deleted-principals';
+import { DetailedError } from '@lockholm/base/errors';
 import { type AccountId, parseAccountId, rootArn } from '@lockholm/base/ids';
 import { normalisePolicy } from '@lockholm/policy/normalise';
 import type { Directory } from './directory.ts';
@@ -22,7 +24,10 @@ const ENTITY_ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(user|role|assumed-role)
 /** The ARN of a caller. Its groups are the service, the account, the kind of principal and the path. */
 const CALLER_ARN = /^arn:aws:(iam|sts)::([0-9]{12}):(root|user|role|assumed-role|federated-user)(?:\/(.+))?$/;
 
-const invalidPrincipal = (name: string) => malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
+function invalidPrincipal(name: string): DetailedError {
+  const principal = `"AWS":"${name}"`;
+  return new DetailedError('MalformedPolicyDocument', `Invalid principal in policy: ${principal}`, principal);
+}
 
 const sessionArn = ({ account, name }: Role, session: string): string =>
   `arn:aws:sts::${account}:assumed-role/${name}/${session}`;

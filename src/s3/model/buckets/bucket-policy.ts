@@ -1,6 +1,6 @@
 /** Validates bucket policies before they are stored. The error messages are S3's. */
 import type { Call } from '@lockholm/base/aws/call';
-import { ServiceError } from '@lockholm/base/errors';
+import { DetailedError, ServiceError } from '@lockholm/base/errors';
 import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
 import {
   checkNewPolicy,
@@ -73,9 +73,12 @@ function checkStatement(
   }
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
   // These principal types could never match an S3 caller in Lockholm.
-  if (principal?.values.some(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated'))
-    throw malformedPolicy('Invalid principal in policy');
+  const unusable = principal?.values.find(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated');
+  if (unusable) throw invalidPrincipal(`"${unusable.kind}":${JSON.stringify(unusable.name)}`);
 }
+
+const invalidPrincipal = (Detail: string | undefined): ServiceError =>
+  malformedPolicy('Invalid principal in policy', Detail === undefined ? {} : { Detail });
 
 /**
  * Whether the pattern matches an action of S3, and one for a resource of the `types` if they are given. A
@@ -110,7 +113,8 @@ async function withIds(text: string, principals: S3['principals']): Promise<stri
   try {
     return await principals.toIds(text);
   } catch (error) {
-    throw error instanceof ServiceError ? malformedPolicy('Invalid principal in policy') : error;
+    if (!(error instanceof ServiceError)) throw error;
+    throw invalidPrincipal(error instanceof DetailedError ? error.detail : undefined);
   }
 }
 
@@ -120,7 +124,7 @@ function parse(text: string): PolicyDocument {
     if (!isObject(text)) throw malformedPolicy("Policies must be valid JSON and the first byte must be '{'");
     return parsePolicy(text, 'resource');
   } catch (error) {
-    throw error instanceof PolicyError ? malformedPolicy(toS3Message(error)) : error;
+    throw error instanceof PolicyError ? toS3Error(error) : error;
   }
 }
 
@@ -133,7 +137,9 @@ function isObject(text: string): boolean {
   }
 }
 
-function toS3Message({ defect, message }: PolicyError): string {
-  if (defect?.kind === 'missing-element') return `Missing required field ${defect.element}`;
-  return defect?.kind === 'invalid-principal' ? 'Invalid principal in policy' : message;
+function toS3Error({ defect, message }: PolicyError): ServiceError {
+  if (defect?.kind === 'invalid-principal') return invalidPrincipal(defect.principal);
+  return malformedPolicy(
+    defect?.kind === 'missing-element' ? `Missing required field ${defect.element}` : message,
+  );
 }
