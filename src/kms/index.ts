@@ -184,6 +184,7 @@ export {
   lineageOf,
   sameMaterial,
 } from './model/lineage.ts';
+export { managedServiceOf } from './model/managed-services.ts';
 export { adopt, findOwnKey, hashCiphertext } from './model/migration/adopted.ts';
 export { readKeyExposures } from './model/migration/key-ids.ts';
 export { hasMigratedFrom, recordSource } from './model/migration/sources.ts';
@@ -204,5 +205,6 @@ export {
 } from './operator/disclosure.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { conditionValues, fixedKeyValues } from './requests/condition-keys.ts';
+export { simulateManagedKey } from './requests/new-managed-key.ts';
 export type { KmsDeclaration } from './requests/operation-declaration.ts';
 export { kmsProblems };

@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PreviewRekeyResponse } from '../../src/base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../src/base/text/next-step.ts';
 import { quoteForShell } from '../../src/cli/terminal/output.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
@@ -117,6 +118,26 @@ async function expectWorking(bucket: string, users: readonly S3Options[]): Promi
 
 const preview = async (Bucket: string, KeyId: string, more = {}): Promise<PreviewRekeyResponse> =>
   JSON.parse(succeeded(await call('lockholm:PreviewRekey', { Bucket, KeyId, ...more })));
+
+test('the preview for aws/s3 is the same before its first use, and does not create the key', async () => {
+  const old = await createKey();
+  const Condition = { StringNotEquals: { 's3:x-amz-server-side-encryption-aws-kms-key-id': old } };
+  const pin = { Effect: 'Deny', Principal: '*', Action: 's3:PutObject', Resource: 'arn:aws:s3:::early/*' };
+  await createBucket('early', old, { ...pin, Condition });
+  await createUser('keyless', allow('s3:GetObject', 'arn:aws:s3:::early/*'));
+  await createBucket('unpinned', old);
+  const findings = ({ Losses, Gains, Worse }: PreviewRekeyResponse) => ({ Losses, Gains, Worse });
+  const before = await preview('early', 'alias/aws/s3');
+  assert.deepEqual(before.Gains, [`${IAM}:user/keyless`]);
+  assert.deepEqual([before.Steps, before.LaterSteps], [[], []]);
+  assert.deepEqual((await preview('unpinned', before.KeyArn)).Unchecked, []);
+  assert.equal(JSON.parse(succeeded(await call('kms:ListKeys', {}))).Keys.length, 1);
+
+  await run(parseStep(before.Unchecked[0] ?? '').command);
+  const later = await preview('early', 'alias/aws/s3');
+  assert.deepEqual(findings(before), findings(later));
+  assert.equal(later.Steps.length, 1);
+});
 
 test('a pinned bucket moves by the printed steps, and its applications keep working', async () => {
   const [old, next] = [await createKey(), await createKey()];

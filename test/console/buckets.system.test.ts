@@ -132,8 +132,6 @@ test('a version is downloaded and restored with its key and metadata, and a dele
 
   await link(page, 'Up one level').click();
   await checkbox(page, NAME).check();
-  // The table shows the cached row until it has reloaded. The size comes from the same listing as the ETag.
-  await page.getByRole('cell', { name: '5 B', exact: true }).waitFor();
   await sees(await openDialog(page, 'Delete'), 'This can be undone');
   await submit(dialog, 'Delete');
   assert.deepEqual(await list(), [`${NAME}.bak`]);

@@ -8,15 +8,31 @@ import { test } from 'node:test';
 import { type LifecycleRule, S3 } from '@aws-sdk/client-s3';
 import type { KeyMetadata } from '../../src/base/aws/shapes/kms.ts';
 import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
-import { button, choose, commandIn, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import {
+  button,
+  choose,
+  commandIn,
+  field,
+  link,
+  openDialog,
+  row,
+  sees,
+  submit,
+} from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
 const { server, open, root, json, createUser } = await startConsole();
-const s3 = new S3({ endpoint: server.endpoint, region: REGION, credentials: { ...root }, forcePathStyle: true });
+const s3 = new S3({
+  endpoint: server.endpoint,
+  region: REGION,
+  credentials: { ...root },
+  forcePathStyle: true,
+});
 
 async function createKey(alias: string): Promise<string> {
-  const { Arn = '' } = (await json<{ KeyMetadata: KeyMetadata }>('kms', 'TrentService.CreateKey')).KeyMetadata;
+  const { Arn = '' } = (await json<{ KeyMetadata: KeyMetadata }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
   await json('kms', 'TrentService.CreateAlias', { AliasName: `alias/${alias}`, TargetKeyId: Arn });
   return Arn;
 }
@@ -27,7 +43,14 @@ const setDefault = (Bucket: string, KMSMasterKeyID?: string) =>
   s3.putBucketEncryption({
     Bucket,
     ServerSideEncryptionConfiguration: {
-      Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: KMSMasterKeyID ? 'aws:kms' : 'AES256', KMSMasterKeyID } }],
+      Rules: [
+        {
+          ApplyServerSideEncryptionByDefault: {
+            SSEAlgorithm: KMSMasterKeyID ? 'aws:kms' : 'AES256',
+            KMSMasterKeyID,
+          },
+        },
+      ],
     },
   });
 
@@ -54,7 +77,7 @@ test('Edit encryption and Re-encrypt do not put back a key that someone else has
   // The page reloads after the first refusal, which must not make the second attempt pass.
   for (let attempt = 0; attempt < 2; attempt++) {
     await Promise.all([page.waitForResponse(/\?encryption/), button(dialog, 'Save').click()]);
-    await sees(dialog, 'Someone else has changed the default encryption.');
+    await sees(dialog, 'The default encryption has changed since it was loaded');
     await link(page, 'second').waitFor();
   }
   assert.equal(await defaultOf(Bucket), second);
@@ -63,7 +86,7 @@ test('Edit encryption and Re-encrypt do not put back a key that someone else has
   await openDialog(page, 'Re-encrypt');
   await setDefault(Bucket, first);
   await button(dialog, 'Re-encrypt').click();
-  await sees(dialog, 'Someone else has changed the default encryption.');
+  await sees(dialog, 'The default encryption has changed since it was loaded');
   assert.deepEqual([await defaultOf(Bucket), await keyOf(Bucket)], [first, first]);
 });
 
@@ -73,10 +96,19 @@ test('Object Lock and Delete policy do not overwrite what the user has not seen'
   const retain = (Days: number) =>
     s3.putObjectLockConfiguration({
       Bucket,
-      ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', Rule: { DefaultRetention: { Mode: 'GOVERNANCE', Days } } },
+      ObjectLockConfiguration: {
+        ObjectLockEnabled: 'Enabled',
+        Rule: { DefaultRetention: { Mode: 'GOVERNANCE', Days } },
+      },
     });
   const putPolicy = (Sid: string) => {
-    const Statement = { Sid, Effect: 'Deny', Principal: '*', Action: 's3:PutObject', Resource: 'arn:aws:s3:::locked/*' };
+    const Statement = {
+      Sid,
+      Effect: 'Deny',
+      Principal: '*',
+      Action: 's3:PutObject',
+      Resource: 'arn:aws:s3:::locked/*',
+    };
     return s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
   };
   await retain(1);
@@ -86,7 +118,7 @@ test('Object Lock and Delete policy do not overwrite what the user has not seen'
   await field(dialog, 'Period').fill('2');
   await retain(365);
   await button(dialog, 'Save').click();
-  await sees(dialog, 'Someone else has changed the Object Lock configuration.');
+  await sees(dialog, 'The Object Lock configuration has changed since it was loaded');
   const { ObjectLockConfiguration } = await s3.getObjectLockConfiguration({ Bucket });
   assert.equal(ObjectLockConfiguration?.Rule?.DefaultRetention?.Days, 365);
   await submit(dialog, 'Cancel');
@@ -232,7 +264,9 @@ test('a bucket is re-encrypted under SSE-S3, and then under aws/s3 at its first 
   await submit(dialog, 'Save');
   await sees(page, '1 version under SSE-S3');
   await submit(await openDialog(page, 'Re-encrypt'), 'Re-encrypt');
-  const managed = await json<{ KeyMetadata: KeyMetadata }>('kms', 'TrentService.DescribeKey', { KeyId: 'alias/aws/s3' });
+  const managed = await json<{ KeyMetadata: KeyMetadata }>('kms', 'TrentService.DescribeKey', {
+    KeyId: 'alias/aws/s3',
+  });
   assert.equal(await keyOf(Bucket), managed.KeyMetadata.Arn);
 });
 
@@ -251,5 +285,8 @@ test('a user who may only list, get, put and delete opens a file by its name', a
   assert.equal(readFileSync(await saved.path(), 'utf8'), 'text');
   await (await openDialog(page, 'Delete')).getByRole('textbox').fill('delete');
   await submit(dialog, 'Delete');
-  assert.deepEqual((await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key), ['doc.bak']);
+  assert.deepEqual(
+    (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key),
+    ['doc.bak'],
+  );
 });

@@ -4,13 +4,27 @@ import { test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
 import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
-import { button, commandIn, field, link, openDialog, sees, startShell, submit } from '../support/console-forms.ts';
+import {
+  button,
+  commandIn,
+  field,
+  link,
+  openDialog,
+  sees,
+  startShell,
+  submit,
+} from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium', 'python-clients');
 const { server, open, root, json } = await startConsole();
 const { run } = startShell(server);
-const s3 = new S3({ endpoint: server.endpoint, region: REGION, credentials: { ...root }, forcePathStyle: true });
+const s3 = new S3({
+  endpoint: server.endpoint,
+  region: REGION,
+  credentials: { ...root },
+  forcePathStyle: true,
+});
 
 async function createBucket(Bucket: string, keys: readonly string[]): Promise<void> {
   await s3.createBucket({ Bucket });
@@ -19,16 +33,26 @@ async function createBucket(Bucket: string, keys: readonly string[]): Promise<vo
 
 const keysOf = async (Bucket: string) => (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key);
 const checkbox = (page: Page, name: string) => page.getByRole('checkbox', { name, exact: true });
-const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${10 + i}`);
+const numbered = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, i) => `${prefix}${10 + i}`);
 
 test('ordinary names are shown as they are, and a direction override is marked', async (t) => {
   const persian = 'نامه\u200cها 2027.txt';
-  const ordinary = ['Screenshot 9.41.00\u202fAM.png', '👩\u200d💻 ❤\ufe0f.txt', '会議\u3000資料', 'two  spaces', persian];
+  const ordinary = [
+    'Screenshot 9.41.00\u202fAM.png',
+    '👩\u200d💻 ❤\ufe0f.txt',
+    '会議\u3000資料',
+    'two  spaces',
+    persian,
+  ];
   await createBucket('names', [...ordinary, 'invoice\u202efdp.exe']);
   const page = await open(t, '/buckets/names');
   await link(page, '"invoice\\u202efdp.exe"').waitFor();
   const shown = await page.getByRole('rowheader').allInnerTexts();
-  assert.deepEqual(ordinary.filter((name) => !shown.includes(name)), []);
+  assert.deepEqual(
+    ordinary.filter((name) => !shown.includes(name)),
+    [],
+  );
   assert.equal(await page.locator('bdi:dir(rtl)').textContent(), persian);
   await checkPage(page, 'object-names');
   await checkbox(page, persian).check();
@@ -60,7 +84,8 @@ test('a selection is kept across pages, for objects and for aliases', async (t) 
   await page.getByRole('heading', { name: 'Objects (26)' }).waitFor();
   assert.ok(await button(page, 'Delete').isDisabled());
 
-  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey')).KeyMetadata;
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
   for (const AliasName of numbered('alias/a', 26))
     await json('kms', 'TrentService.CreateAlias', { AliasName, TargetKeyId: KeyId });
   await goTo(page, `/keys/${KeyId}?tab=aliases`);
@@ -109,7 +134,7 @@ test('a search looks in the open folder, and its X shows the folder again', asyn
 
 test('the command for a key store with an apostrophe in its name works', async (t) => {
   const name = "Bob's keys (2027)";
-  const page = await open(t, '/key-stores');
+  const page = await open(t, '/keys/stores');
   const dialog = await openDialog(page, 'Create key store');
   await field(dialog, 'Key store name').fill(name);
   await run((await commandIn(dialog)).split('\n').at(-1) ?? '');

@@ -60,32 +60,37 @@ export function BucketPage() {
       }
     >
       {isAccessDenied(stored.error) ? (
-        <Details title="Default encryption" description={SCOPE} items={{ Key: 'Not shown: needs the permission s3:GetEncryptionConfiguration' }} />
+        <Details
+          title="Default encryption"
+          description={SCOPE}
+          items={{ Key: 'Not shown: needs the permission s3:GetEncryptionConfiguration' }}
+        />
       ) : (
-      <Loaded query={stored}>
-        {(encryption) => (
-          <Details
-            title="Default encryption"
-            description={SCOPE}
-            actions={
-              <>
-                <CustomerKeysButton bucket={bucket} stored={encryption} />
-                <DialogButton text="Edit encryption">
-                  {(onClose) => <EditEncryption bucket={bucket} stored={encryption} onClose={onClose} />}
-                </DialogButton>
-              </>
-            }
-            items={{
-              Key: <EncryptionKey of={encryption} />,
-              'Existing objects': <ExistingObjects bucket={bucket} />,
-              'S3 Bucket Key': usesKms(encryption) && (encryption.hasBucketKey ? 'On' : 'Off'),
-              'Keys provided by clients (SSE-C)': encryption.blockedTypes.includes('SSE-C')
-                ? 'Blocked'
-                : 'Allowed',
-            }}
-          />
-        )}
-      </Loaded>)}
+        <Loaded query={stored}>
+          {(encryption) => (
+            <Details
+              title="Default encryption"
+              description={SCOPE}
+              actions={
+                <>
+                  <CustomerKeysButton bucket={bucket} stored={encryption} />
+                  <DialogButton text="Edit encryption">
+                    {(onClose) => <EditEncryption bucket={bucket} stored={encryption} onClose={onClose} />}
+                  </DialogButton>
+                </>
+              }
+              items={{
+                Key: <EncryptionKey of={encryption} />,
+                'Existing objects': <ExistingObjects bucket={bucket} />,
+                'S3 Bucket Key': usesKms(encryption) && (encryption.hasBucketKey ? 'On' : 'Off'),
+                'Keys provided by clients (SSE-C)': encryption.blockedTypes.includes('SSE-C')
+                  ? 'Blocked'
+                  : 'Allowed',
+              }}
+            />
+          )}
+        </Loaded>
+      )}
       {!isMissing && (
         <PageTabs
           tabs={[

@@ -87,6 +87,7 @@ function DeletionDialog({
       submitText={text}
       disabled={!hasItems || (deletion.isPermanent && typed !== confirmation)}
       command={deletion ? deletionCommands(deletion) : []}
+      canStop
       onSubmit={() => run(start)}
       onClose={onClose}
     >

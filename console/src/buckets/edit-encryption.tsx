@@ -1,7 +1,6 @@
 /** The dialog that changes a bucket's default encryption, after showing whom that would cut off. */
 import Alert from '@cloudscape-design/components/alert';
-import { useState } from 'react';
-import type { DialogProps } from '../components/dialogs.tsx';
+import { type DialogProps, staleError, useOpenedWith } from '../components/dialogs.tsx';
 import { useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
@@ -16,7 +15,6 @@ import {
   putEncryption,
   usesKms,
 } from './encryption.tsx';
-import { requireUnchanged } from './setting.tsx';
 
 /** The explanation of which objects the default encryption applies to. */
 export const SCOPE =
@@ -27,7 +25,7 @@ export function EditEncryption({
   stored,
   onClose,
 }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
-  const [seen] = useState(stored);
+  const seen = useOpenedWith(stored);
   const [draft, change] = useDraft(seen);
   const key = defaultKeyOf(draft);
   const preview = useAccessPreview(bucket, key === defaultKeyOf(seen) ? undefined : key);
@@ -36,7 +34,8 @@ export function EditEncryption({
     const current = await getEncryption(bucket);
     // The form does not show the blocked encryption types (such as SSE-C), so it keeps a change of those.
     const { blockedTypes } = current;
-    requireUnchanged('the default encryption', { ...seen, blockedTypes }, current);
+    if (JSON.stringify(current) !== JSON.stringify({ ...seen, blockedTypes }))
+      throw staleError('The default encryption');
     await putEncryption(bucket, { ...draft, blockedTypes });
     notify('The default encryption was saved.');
   }

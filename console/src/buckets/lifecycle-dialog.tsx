@@ -174,7 +174,10 @@ export function RuleDialog({
       </div>
       <Loaded query={versioning}>{(state) => isValid && <Effect rule={after} versioning={state} />}</Loaded>
       {confirmation && (
-        <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked ? limits : undefined)}>
+        <Checkbox
+          checked={isConfirmed}
+          onChange={({ detail }) => setConfirmed(detail.checked ? limits : undefined)}
+        >
           {confirmation}
         </Checkbox>
       )}
@@ -189,7 +192,8 @@ function Effect({ rule, versioning }: { readonly rule: Rule; readonly versioning
   const consequence = consequenceOf(rule, versioning);
   return (
     <Alert type={consequence ? 'warning' : 'info'} header={scope}>
-      {actions} {consequence && `Existing objects that are already due are deleted soon after you save. ${consequence}`}
+      {actions}{' '}
+      {consequence && `Existing objects that are already due are deleted soon after you save. ${consequence}`}
     </Alert>
   );
 }

@@ -1,9 +1,9 @@
 /** Describes a lifecycle rule in words. */
 import { childText, parseXml, writeXml } from '../api/xml.ts';
-import type { Versioning } from './versioning.ts';
+import { keyText } from '../components/key-text.ts';
 import type { Rule } from './lifecycle-rules.ts';
 import { countText } from './names.tsx';
-import { keyText } from '../components/key-text.ts';
+import type { Versioning } from './versioning.ts';
 
 /** Describes the conditions among the children of a rule or of its filter. */
 const describeConditions = (parent: Element): string[] =>
@@ -46,7 +46,8 @@ function describeAction(element: Element, versioning: Versioning): string | unde
         : undefined;
     case 'NoncurrentVersionExpiration':
       return versioning === 'Off'
- ? 'No earlier versions are kept while versioning is off, so the settings for them have no effect.' : `Permanently delete earlier versions${when}.`;
+        ? 'No earlier versions are kept while versioning is off, so the settings for them have no effect.'
+        : `Permanently delete earlier versions${when}.`;
     case 'AbortIncompleteMultipartUpload':
       return `Abort incomplete uploads${when}.`;
     case 'Transition':

@@ -10,10 +10,13 @@ import { State } from '../components/state.tsx';
 import { type LifecycleProps, RuleDialog } from './lifecycle-dialog.tsx';
 import { nameOf, parseLifecycle, type Rule, ruleCommand, saveRule } from './lifecycle-rules.ts';
 import { describeRule } from './lifecycle-text.ts';
-import type { Versioning } from './versioning.ts';
 import { type BucketProps, useSetting } from './setting.tsx';
+import type { Versioning } from './versioning.ts';
 
-export function LifecycleRules({ bucket, versioning }: BucketProps & { readonly versioning: Versioning | undefined }) {
+export function LifecycleRules({
+  bucket,
+  versioning,
+}: BucketProps & { readonly versioning: Versioning | undefined }) {
   const query = useSetting(bucket, 'lifecycle', parseLifecycle);
   const lifecycle = query.data;
   return (

@@ -6,12 +6,12 @@ import { useState } from 'react';
 import { awsCommand } from '../api/command.ts';
 import { children, childText, type S3Response, s3 } from '../api/s3.ts';
 import { wholeNumberError } from '../components/checks.ts';
-import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { DialogButton, type DialogProps, ifUnchanged, useOpenedWith } from '../components/dialogs.tsx';
 import { type Choice, SelectField, TextField, useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
 import { countText } from './names.tsx';
-import { type BucketProps, getSetting, requireUnchanged, Setting, useSetting } from './setting.tsx';
+import { type BucketProps, getSetting, Setting, useSetting } from './setting.tsx';
 
 const MAX_PERIOD = { Days: 36_500, Years: 100 };
 const NO_RETENTION = 'none';
@@ -77,7 +77,7 @@ const modes: readonly Choice[] = [
 ];
 
 function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { readonly stored: Lock }) {
-  const [seen] = useState(stored);
+  const seen = useOpenedWith(stored);
   const [{ mode, period, unit }, change] = useDraft(seen);
   const [isConfirmed, setConfirmed] = useState(false);
   const hasRetention = mode !== NO_RETENTION;
@@ -90,8 +90,12 @@ function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { rea
     ObjectLockEnabled: 'Enabled',
     Rule: hasRetention ? { DefaultRetention: { Mode: mode, [unit]: Number(period) } } : undefined,
   };
+  const command = awsCommand('s3api', 'put-object-lock-configuration', {
+    bucket,
+    'object-lock-configuration': configuration,
+  });
+  const reload = () => getSetting(bucket, 'object-lock').then(parseLock);
   async function save(): Promise<void> {
-    requireUnchanged('the Object Lock configuration', seen, parseLock(await getSetting(bucket, 'object-lock')));
     const body = ['ObjectLockConfiguration', configuration] as const;
     await s3({ method: 'PUT', bucket, query: { 'object-lock': '' }, body });
     notify('The Object Lock configuration was saved.');
@@ -101,11 +105,7 @@ function EditLock({ bucket, stored, onClose }: BucketProps & DialogProps & { rea
       title="Edit Object Lock"
       submitText={seen.isEnabled ? 'Save' : 'Enable Object Lock'}
       disabled={error !== undefined || (warning.length > 0 && !isConfirmed)}
-      command={awsCommand('s3api', 'put-object-lock-configuration', {
-        bucket,
-        'object-lock-configuration': configuration,
-      })}
-      onSubmit={save}
+      {...ifUnchanged('The Object Lock configuration', seen, reload, { command, onSubmit: save })}
       onClose={onClose}
     >
       <SelectField

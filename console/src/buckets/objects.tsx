@@ -12,13 +12,13 @@ import { Navigate, useNavigate, useSearchParams } from 'react-router';
 import { isAccessDenied } from '../api/error.ts';
 import { useList } from '../api/queries.ts';
 import { custodyColumn } from '../components/custody-link.tsx';
+import { keyLabel, keyText } from '../components/key-text.ts';
 import { Link } from '../components/link.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { sizeText } from '../components/size.ts';
 import { timeColumn } from '../components/time.tsx';
 import { type Entry, listObjectOfKey, listObjects, listVersions, listVersionsOfKey } from './listing.ts';
 import { entryText } from './names.tsx';
-import { keyLabel, keyText } from '../components/key-text.ts';
 import { ObjectActions, VersionActions } from './object-actions.tsx';
 import { ObjectEncryption } from './object-encryption.tsx';
 import { useRecount } from './other-keys.tsx';
@@ -123,7 +123,8 @@ export function Objects({ bucket }: { readonly bucket: string }) {
     { limit: PAGE_SIZE, gcTime: 0 },
   );
   useRecount(list.items);
-  if (view === 'history' && isAccessDenied(list.error)) return <Navigate replace to={pathTo(bucket, prefix, 'object')} />;
+  if (view === 'history' && isAccessDenied(list.error))
+    return <Navigate replace to={pathTo(bucket, prefix, 'object')} />;
   const parent = isOneKey
     ? pathTo(bucket, folder, 'objects')
     : pathTo(bucket, folderOf(folder.slice(0, -1)), view);
@@ -155,12 +156,20 @@ export function Objects({ bucket }: { readonly bucket: string }) {
         selectionType="multi"
         filter={
           !isOneKey && (
-            <PrefixFilter applied={prefix.slice(folder.length)} placeholder={folder === '' ? 'Find objects by prefix' : 'Find objects in this folder by prefix'} onApply={(typed) => void navigate(pathTo(bucket, folder + typed, view))} />
+            <PrefixFilter
+              applied={prefix.slice(folder.length)}
+              placeholder={folder === '' ? 'Find objects by prefix' : 'Find objects in this folder by prefix'}
+              onApply={(typed) => void navigate(pathTo(bucket, folder + typed, view))}
+            />
           )
         }
         columns={columnsOf(bucket, folder, view)}
         actions={(selected) =>
-          hasVersions ? <VersionActions bucket={bucket} selected={selected} /> : <ObjectActions bucket={bucket} selected={selected} folder={folder} />
+          hasVersions ? (
+            <VersionActions bucket={bucket} selected={selected} />
+          ) : (
+            <ObjectActions bucket={bucket} selected={selected} folder={folder} />
+          )
         }
         empty={emptyText(prefix, view)}
       />

@@ -11,7 +11,7 @@ import { useState } from 'react';
 import { awsCommand } from '../api/command.ts';
 import { childText, s3 } from '../api/s3.ts';
 import { Actions } from '../components/details.tsx';
-import { ConfirmButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { DialogButton, type DialogProps, useOpenedWith } from '../components/dialogs.tsx';
 import { useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
@@ -131,20 +131,35 @@ async function requirePolicy(bucket: string, seen: string): Promise<void> {
     );
 }
 
+function DeletePolicy({ bucket, stored, onClose }: BucketProps & DialogProps & { readonly stored: string }) {
+  const seen = useOpenedWith(stored);
+  async function remove(): Promise<void> {
+    await requirePolicy(bucket, seen);
+    await s3({ method: 'DELETE', bucket, query: { policy: '' } });
+    notify('The bucket policy was deleted.');
+  }
+  return (
+    <ActionModal
+      title="Delete the bucket policy"
+      submitText="Delete policy"
+      command={awsCommand('s3api', 'delete-bucket-policy', { bucket })}
+      onSubmit={remove}
+      onClose={onClose}
+    >
+      The policy's Allow and Deny statements stop applying, so principals can lose or gain access. This cannot
+      be undone, so copy the policy first if you may need it again.
+    </ActionModal>
+  );
+}
+
 function BucketPolicy({ bucket }: BucketProps) {
   // The policy at the time when the editor opened, or undefined while the editor is closed.
   const [original, setOriginal] = useState<string>();
-  const request = { bucket, query: { policy: '' } };
   async function save(seen: string, policy: string): Promise<void> {
     await requirePolicy(bucket, seen);
-    await s3({ ...request, method: 'PUT', body: policy });
+    await s3({ method: 'PUT', bucket, query: { policy: '' }, body: policy });
     notify('The bucket policy was saved.');
     setOriginal(undefined);
-  }
-  async function remove(seen: string): Promise<void> {
-    await requirePolicy(bucket, seen);
-    await s3({ ...request, method: 'DELETE' });
-    notify('The bucket policy was deleted.');
   }
   return (
     <Setting
@@ -154,16 +169,9 @@ function BucketPolicy({ bucket }: BucketProps) {
       actions={(stored) =>
         original === undefined && (
           <Actions>
-            <ConfirmButton
-              text="Delete policy"
-              title="Delete the bucket policy"
-              disabled={stored === NO_POLICY}
-              command={awsCommand('s3api', 'delete-bucket-policy', { bucket })}
-              onSubmit={() => remove(stored)}
-            >
-              The policy's Allow and Deny statements stop applying, so principals can lose or gain access.
-              This cannot be undone, so copy the policy first if you may need it again.
-            </ConfirmButton>
+            <DialogButton text="Delete policy" disabled={stored === NO_POLICY}>
+              {(onClose) => <DeletePolicy bucket={bucket} stored={stored} onClose={onClose} />}
+            </DialogButton>
             <Button onClick={() => setOriginal(stored)}>Edit policy</Button>
           </Actions>
         )

@@ -6,8 +6,8 @@ import { ConfirmButton } from '../components/dialogs.tsx';
 import { notify } from '../components/notifications.tsx';
 import { LifecycleRules } from './lifecycle.tsx';
 import { ObjectLock, useLock } from './object-lock.tsx';
-import type { Versioning as VersioningState } from './versioning.ts';
 import { type BucketProps, Setting, useSetting } from './setting.tsx';
+import type { Versioning as VersioningState } from './versioning.ts';
 
 const useVersioning = (bucket: string) =>
   useSetting(bucket, 'versioning', ({ xml }) => (childText(xml, 'Status') ?? 'Off') as VersioningState);

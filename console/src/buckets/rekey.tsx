@@ -17,14 +17,13 @@ import { lockholmCommand, quote } from '../api/command.ts';
 import { kms } from '../api/kms.ts';
 import { lockholm, type ObjectsUnderKey } from '../api/lockholm.ts';
 import { children, childText, s3 } from '../api/s3.ts';
-import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { DialogButton, type DialogProps, staleError, useOpenedWith } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { keyText } from '../components/key-text.ts';
 import { notify, warn } from '../components/notifications.tsx';
 import { KeyField } from '../keys/key-field.tsx';
 import { AccessPreview, useAccessPreview } from './access-preview.tsx';
-import { keyText } from '../components/key-text.ts';
 import { defaultKeyOf, getEncryption } from './encryption.tsx';
-import { requireUnchanged } from './setting.tsx';
 import { amountUnder, otherKeys, versionsUnder } from './other-keys.tsx';
 
 interface RekeyProps {
@@ -69,7 +68,9 @@ export function RekeyButton({ disabled = false, ...props }: RekeyProps & { reado
   const [unfinished, setUnfinished] = useState<Attempt>();
   return (
     <DialogButton text="Re-encrypt" disabled={disabled}>
-      {(onClose) => <RekeyDialog {...props} unfinished={unfinished} onAttempt={setUnfinished} onClose={onClose} />}
+      {(onClose) => (
+        <RekeyDialog {...props} unfinished={unfinished} onAttempt={setUnfinished} onClose={onClose} />
+      )}
     </DialogButton>
   );
 }
@@ -80,8 +81,16 @@ interface RekeyDialogProps extends RekeyProps, DialogProps {
   readonly onAttempt: (attempt: Attempt | undefined) => void;
 }
 
-function RekeyDialog({ name, needsKey, initialKey, bucketKey, unfinished, onAttempt, onClose }: RekeyDialogProps) {
-  const [seen] = useState(bucketKey);
+function RekeyDialog({
+  name,
+  needsKey,
+  initialKey,
+  bucketKey,
+  unfinished,
+  onAttempt,
+  onClose,
+}: RekeyDialogProps) {
+  const seen = useOpenedWith(bucketKey);
   const [key, setKey] = useState(unfinished ? unfinished.key : (seen ?? initialKey));
   const [progress, setProgress] = useState('');
   const preview = useAccessPreview(name, key);
@@ -92,8 +101,8 @@ function RekeyDialog({ name, needsKey, initialKey, bucketKey, unfinished, onAtte
     running.current = new AbortController();
     const { signal } = running.current;
     // The key becomes the default, so a move to the former default would undo another user's change.
-    if (seen !== undefined && key === seen)
-      requireUnchanged('the default encryption', seen, defaultKeyOf(await getEncryption(name)) ?? SSE_S3);
+    if (seen !== undefined && key === seen && (defaultKeyOf(await getEncryption(name)) ?? SSE_S3) !== seen)
+      throw staleError('The default encryption');
     onAttempt({ key });
     await rekey(name, key, signal, setProgress);
     onAttempt(undefined);
@@ -105,6 +114,7 @@ function RekeyDialog({ name, needsKey, initialKey, bucketKey, unfinished, onAtte
       submitText="Re-encrypt"
       disabled={key === '' || (needsKey && key === undefined) || preview.isLoading}
       command={lockholmCommand(commandWords(key), name)}
+      canStop
       onSubmit={run}
       onClose={onClose}
     >
@@ -115,7 +125,13 @@ function RekeyDialog({ name, needsKey, initialKey, bucketKey, unfinished, onAtte
       {seen === SSE_S3 || key === SSE_S3 ? (
         <SseS3Choice value={key} onChange={setKey} />
       ) : (
-        <KeyField defaultLabel={needsKey ? 'Choose the new key' : 'The newest key material of each version’s current key'} value={key} onChange={setKey} />
+        <KeyField
+          defaultLabel={
+            needsKey ? 'Choose the new key' : 'The newest key material of each version’s current key'
+          }
+          value={key}
+          onChange={setKey}
+        />
       )}
       <AccessPreview query={preview} header="This key changes who has access" />
       <div role="status">{progress}</div>
@@ -178,9 +194,10 @@ async function rekey(
     `Versions not checked yet: ${Math.max(0, versionsUnder(keys) - done)}.`;
   const result = await runRekey(requestPage, show).catch(async (error: unknown) => {
     // Until a version is done, the default key may still be the old key, and a count would mislead.
-    const rest = isWholeBucket && done > 0
-      ? await describeKeys(bucket, key ? underOtherKeys : unchecked)
-      : `Versions done: ${done}.`;
+    const rest =
+      isWholeBucket && done > 0
+        ? await describeKeys(bucket, key ? underOtherKeys : unchecked)
+        : `Versions done: ${done}.`;
     const choice = key === undefined ? 'the same choice of key' : await withAlias(keyName(key));
     warn(
       `The re-encryption was stopped before it had finished. ${rest} To continue, choose Re-encrypt again, with ${choice}.`,
@@ -200,7 +217,13 @@ async function rekey(
 /** Returns the summary of a re-encryption, with the failures first. */
 async function resultLines({ Left, DefaultKey, ...counts }: RekeyResult): Promise<readonly string[]> {
   const failures = await Promise.all(
-    Left.map(async (left) => leftLines({ ...left, Reason: await withAlias(left.Reason), Versions: left.Versions.map((each) => ({ ...each, Key: keyText(each.Key) })) })),
+    Left.map(async (left) =>
+      leftLines({
+        ...left,
+        Reason: await withAlias(left.Reason),
+        Versions: left.Versions.map((each) => ({ ...each, Key: keyText(each.Key) })),
+      }),
+    ),
   );
   const summary = rekeyLines({
     ...counts,

@@ -7,6 +7,7 @@ import { hasCode } from '../api/error.ts';
 import { s3 } from '../api/s3.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { keyText } from '../components/key-text.ts';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Time } from '../components/time.tsx';
@@ -14,7 +15,6 @@ import { useSnapshot } from './dialog-hooks.tsx';
 import { EncryptionKey } from './encryption.tsx';
 import { listAll, listVersionsOfKey, NULL_VERSION, type Version } from './listing.ts';
 import { entryText } from './names.tsx';
-import { keyText } from '../components/key-text.ts';
 import { headObject } from './object-encryption.tsx';
 import { getVersioning, requireVersioning } from './versioning.ts';
 

@@ -45,16 +45,6 @@ export const useSetting = <Value,>(
     queryFn: ({ signal }) => getSetting(bucket, name, signal).then(parse),
   });
 
-/**
- * Throws if a setting is no longer as the user has seen it. S3 has no conditional write for a setting, so a
- * form reads it again just before it saves. The form MUST keep `seen` from the time when it opened, because
- * the page reloads after a refusal.
- */
-export function requireUnchanged<Value>(name: string, seen: Value, current: Value): void {
-  if (JSON.stringify(current) !== JSON.stringify(seen))
-    throw new Error(`Someone else has changed ${name}. Nothing was saved. Choose Cancel to see the change.`);
-}
-
 interface SettingProps<Value> {
   readonly title: string;
   readonly description: string;

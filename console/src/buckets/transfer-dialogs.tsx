@@ -7,13 +7,13 @@ import { awsCommand, type CommandOptions, keyOption, quote } from '../api/comman
 import type { DialogProps } from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { keyText } from '../components/key-text.ts';
 import { Loaded } from '../components/loaded.tsx';
 import { notify, warn } from '../components/notifications.tsx';
 import { sizeText } from '../components/size.ts';
 import { useProgress, useSnapshot } from './dialog-hooks.tsx';
 import { type CurrentObject, type Version, versionIdOf } from './listing.ts';
 import { countText, entryText, ItemList } from './names.tsx';
-import { keyText } from '../components/key-text.ts';
 import { useObjectHead } from './object-encryption.tsx';
 import { download, MAX_DOWNLOAD_BYTES, type Transfer, upload } from './transfer.ts';
 import { sizeOf, sourceOf, UploadField, useSelection } from './upload-field.tsx';
@@ -92,6 +92,7 @@ export function UploadDialog({ bucket, folder, onClose }: FolderProps) {
       submitText="Upload"
       disabled={sources.length === 0 || selection.isReading || versioning.data === undefined}
       command={names.map((name) => uploadCommand(bucket, folder, name, mayReplace))}
+      canStop
       onSubmit={() => run(submit)}
       onClose={onClose}
     >
@@ -179,6 +180,7 @@ export function DownloadDialog({
               ...customerKey?.s3api,
             })
       }
+      canStop
       onSubmit={() => run((transfer) => download({ bucket, key }, versionId, transfer))}
       onClose={onClose}
     >

@@ -7,10 +7,10 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import TokenGroup from '@cloudscape-design/components/token-group';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { Actions } from '../components/details.tsx';
+import { keyText } from '../components/key-text.ts';
 import { Loading } from '../components/loaded.tsx';
 import { sizeText } from '../components/size.ts';
 import { countText } from './names.tsx';
-import { keyText } from '../components/key-text.ts';
 
 /** A chosen file or folder. */
 interface Source {

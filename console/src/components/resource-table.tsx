@@ -79,7 +79,9 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
   const failure = list.error && <ErrorAlert error={list.error} onRetry={list.refresh} />;
   const hasItems = list.items.length > 0;
   const partialWork = [sorting && 'sorted', filterProps.filteringText.trim() && 'searched'].filter(Boolean);
-  const noMatch = list.loadMore ? `None of the loaded ${noun} matches the search.` : 'Nothing matches the search.';
+  const noMatch = list.loadMore
+    ? `None of the loaded ${noun} matches the search.`
+    : 'Nothing matches the search.';
   const count = `(${(props.count ?? list.items.length).toLocaleString('en')}${list.loadMore ? '+' : ''})`;
   return (
     <Table
@@ -123,40 +125,41 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
       }
       header={
         <>
-        <Header
-          {...(!list.isPending && (hasItems || !failure) && { counter: count })}
-          description={description}
-          actions={
-            <Actions>
-              <Button
-                iconName="refresh"
-                formAction="none"
-                ariaLabel={`Refresh ${noun}`}
-                loading={list.isFetching}
-                // Reload the whole page, because its cells and panels would otherwise contradict the list.
-                onClick={() => void client.invalidateQueries()}
-              />
-              {actions?.(selected)}
-            </Actions>
-          }
-        >
-          {title}
-        </Header>
-        {list.loadMore && partialWork.length > 0 && (
-          <Box padding={{ bottom: 'xs' }}>
-            <StatusIndicator type="warning">
-              Only the {list.items.length.toLocaleString('en')} rows that are loaded so far are {partialWork.join(' and ')}. To include others, choose Load more.
-            </StatusIndicator>
-          </Box>
-        )}
-        {selectedElsewhere > 0 && (
-          <Box padding={{ bottom: 'xs' }}>
-            {selected.length} selected, including {selectedElsewhere} on other pages.{' '}
-            <Button variant="inline-link" formAction="none" onClick={clearSelection}>
-              Clear selection
-            </Button>
-          </Box>
-        )}
+          <Header
+            {...(!list.isPending && (hasItems || !failure) && { counter: count })}
+            description={description}
+            actions={
+              <Actions>
+                <Button
+                  iconName="refresh"
+                  formAction="none"
+                  ariaLabel={`Refresh ${noun}`}
+                  loading={list.isFetching}
+                  // Reload the whole page, because its cells and panels would otherwise contradict the list.
+                  onClick={() => void client.invalidateQueries()}
+                />
+                {actions?.(selected)}
+              </Actions>
+            }
+          >
+            {title}
+          </Header>
+          {list.loadMore && partialWork.length > 0 && (
+            <Box padding={{ bottom: 'xs' }}>
+              <StatusIndicator type="warning">
+                Only the {list.items.length.toLocaleString('en')} rows that are loaded so far are{' '}
+                {partialWork.join(' and ')}. To include others, choose Load more.
+              </StatusIndicator>
+            </Box>
+          )}
+          {selectedElsewhere > 0 && (
+            <Box padding={{ bottom: 'xs' }}>
+              {selected.length} selected, including {selectedElsewhere} on other pages.{' '}
+              <Button variant="inline-link" formAction="none" onClick={clearSelection}>
+                Clear selection
+              </Button>
+            </Box>
+          )}
         </>
       }
       filter={

@@ -4,9 +4,9 @@ import { type AccountRegion, assertDefined, parseAliasName } from '@lockholm/bas
 import { ignoreConflict } from '@lockholm/platform/database/conflict';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { Kms } from '../dependencies.ts';
-import { newKey, SYMMETRIC } from '../lifecycle/new-key.ts';
+import { newEmptyKey, newKey, SYMMETRIC } from '../lifecycle/new-key.ts';
 import { putNewAlias } from '../model/aliases.ts';
-import { arnOf } from '../model/key.ts';
+import { arnOf, type KeyRecord } from '../model/key.ts';
 import type { StoredKey } from '../model/key-lookup.ts';
 import { type ManagedService, managedAlias } from '../model/managed-services.ts';
 import { managedKeyPolicy } from './key-policy.ts';
@@ -27,26 +27,38 @@ export async function managedKey(
   return found && kms.keys.get(accountRegion, found.value.target);
 }
 
+const traitsOf = (service: ManagedService, { account, region }: AccountRegion) =>
+  ({
+    account,
+    region,
+    ...SYMMETRIC,
+    manager: 'AWS',
+    description: `Default key that protects my ${service.protects} when no other key is defined`,
+    multiRegion: false,
+    policy: managedKeyPolicy(account, region, service),
+    tags: [],
+  }) as const;
+
+/**
+ * Returns the record that the service's key would have if it were created now, without its material. Nothing
+ * is stored, and the real key will have another ID.
+ */
+export function simulateManagedKey(
+  service: ManagedService,
+  accountRegion: AccountRegion,
+  time: number,
+): KeyRecord {
+  const { record } = newEmptyKey(traitsOf(service, accountRegion), { time, eventId: '' });
+  return { ...record, origin: 'AWS_KMS', state: 'Enabled' };
+}
+
 async function createManagedKey(
   service: ManagedService,
   accountRegion: AccountRegion,
   kms: Kms,
 ): Promise<void> {
   const event = kms.events.begin();
-  const { record, change } = await newKey(
-    kms,
-    {
-      ...accountRegion,
-      ...SYMMETRIC,
-      manager: 'AWS',
-      description: `Default key that protects my ${service.protects} when no other key is defined`,
-      multiRegion: false,
-      policy: managedKeyPolicy(accountRegion.account, accountRegion.region, service),
-      tags: [],
-    },
-    event,
-    true,
-  );
+  const { record, change } = await newKey(kms, traitsOf(service, accountRegion), event, true);
   const name = assertDefined(parseAliasName(managedAlias(service)), 'alias name');
   const alias = putNewAlias(accountRegion, {
     name,

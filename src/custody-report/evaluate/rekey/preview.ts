@@ -19,7 +19,7 @@ import {
 import { TooManyWays } from '@lockholm/custody-rules/evaluate-facts';
 import { ANYBODY, bucketName, customerKeysName } from '@lockholm/custody-rules/names';
 import { SubjectError } from '@lockholm/custody-rules/subject-name';
-import { currentMaterialIfAny } from '@lockholm/kms';
+import { arnOf, currentMaterialIfAny, managedServiceOf, simulateManagedKey } from '@lockholm/kms';
 import {
   accountCallers,
   anonymousCallers,
@@ -50,6 +50,7 @@ import {
   s3RootHistory,
 } from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
+import { newMaterial } from '../simulate/what-if.ts';
 import type { Protection, Scope } from './access.ts';
 import { Losses, type Move } from './losses.ts';
 import { findOldCopies } from './old-copies.ts';
@@ -61,6 +62,8 @@ import { type KeyInUse, worseAnswers } from './worse-answers.ts';
  * rules.
  */
 const MAX_OLD_KEYS = 20;
+
+const MANAGED_KEY = 'alias/aws/s3';
 
 /** Replaces the unique ids in a policy by ARNs, as the calls that return a policy do. */
 type ShowPolicy = (stored: string) => Promise<string>;
@@ -90,10 +93,12 @@ export async function previewRekey(
   if (bucket === undefined) throw new SubjectError(`your account has no bucket ${Bucket}`);
   const uploads = await rows.scan(uploadTable, `${bucket.id}/${prefix}`, { limit: 1 });
   const scope = { bucket, prefix, isExact, affectsWriters: prefix === '' || uploads.length > 0 };
-  const key = KeyId === SSE_S3 ? undefined : await findKey(rows, bucket, KeyId);
+  const key = KeyId === SSE_S3 ? undefined : await findKey(sources, bucket, KeyId);
   const to = key && (await newKeyOf(rows, show, key, KeyId));
-  const old = (await oldKeysOf(rows, scope)).filter(
-    ({ name }) => (name && keyArn(name, name.id)) !== to?.arn,
+  // Two simulations of `aws/s3` have different IDs, but stand for the same key.
+  const old = (await oldKeysOf(sources, scope)).filter(
+    ({ name, history }) =>
+      (name && keyArn(name, name.id)) !== to?.arn && !(history?.isSupposed && key?.isSupposed),
   );
   if (old.length > MAX_OLD_KEYS)
     throw new SubjectError(`the objects are under more than ${MAX_OLD_KEYS} keys: move a folder at a time`);
@@ -114,7 +119,7 @@ export async function previewRekey(
     old.length > 0 ? undefined : await findWithHistory(sources, bucketName(bucket.id)).catch(ignoreUnknown);
   const replaced = moved ? await earlierKeysOf(rows, show, moved, key) : move.from;
   const later = await check.narrowBucketPolicy(replaced, principals);
-  return {
+  const preview = {
     KeyArn: to?.arn ?? SSE_S3,
     Losses: losses,
     Gains: gains,
@@ -124,6 +129,21 @@ export async function previewRekey(
     LaterSteps: later.map(commandOf),
     OldCopies: moved && (await findOldCopies(sources, moved).catch(ignoreUnevaluated)),
     ...(await compareCustody(sources, bucket, old, key ?? (await sseS3KeyOf(sources, bucket)))),
+  };
+  return key?.isSupposed ? withoutKeyArn(preview, bucket) : preview;
+}
+
+/** Removes what depends on the ARN of `aws/s3`, for a preview from before that key's first use. */
+function withoutKeyArn(preview: PreviewRekeyResponse, bucket: StoredBucket): PreviewRekeyResponse {
+  const advice = `No policy can name aws/s3 before its first use. To get the policy changes, create the key, and then try again: aws kms describe-key --key-id ${MANAGED_KEY} --region ${bucket.value.region}`;
+  return {
+    ...preview,
+    KeyArn: arnIn(bucket, MANAGED_KEY),
+    Changes: [],
+    Steps: [],
+    LaterChanges: [],
+    LaterSteps: [],
+    Unchecked: [...preview.Unchecked, ...(preview.Changes.length > 0 ? [advice] : [])],
   };
 }
 
@@ -179,20 +199,45 @@ function withNewestMaterial(key: KeyHistory): KeyInUse {
   return { key, materials: material ? [material.id] : [] };
 }
 
-/** Looks a name up as KMS does for the bucket's owner, in the bucket's Region. */
-async function findKey(rows: Rows, { value }: StoredBucket, name: string): Promise<KeyHistory> {
-  const resource = parseKeyId(name) ? `key/${name}` : name;
-  const arn = name.startsWith('arn:') ? name : `arn:aws:kms:${value.region}:${value.account}:${resource}`;
-  const { kind, keys } = await findSubject(rows, arn);
-  if (kind !== 'key' || keys[0] === undefined) throw new SubjectError(`${name} is not a KMS key`);
-  return keys[0];
+const arnIn = ({ value }: StoredBucket, resource: string): string =>
+  `arn:aws:kms:${value.region}:${value.account}:${resource}`;
+
+/**
+ * Looks a name up as KMS does for the bucket's owner, in the bucket's Region. KMS creates `aws/s3` at its
+ * first use, so until then the result is a simulated key.
+ */
+async function findKey(sources: ReporterParts, bucket: StoredBucket, name: string): Promise<KeyHistory> {
+  const arn = name.startsWith('arn:') ? name : arnIn(bucket, parseKeyId(name) ? `key/${name}` : name);
+  const search = findSubject(sources.rows, arn);
+  const found = await (arn === arnIn(bucket, MANAGED_KEY) ? search.catch(ignoreUnknown) : search);
+  if (found === undefined) return unusedManagedKey(bucket, sources.now());
+  if (found.kind !== 'key' || found.keys[0] === undefined) throw new SubjectError(`${name} is not a KMS key`);
+  return found.keys[0];
+}
+
+function unusedManagedKey({ value }: StoredBucket, now: number): KeyHistory {
+  const record = simulateManagedKey(assertDefined(managedServiceOf(MANAGED_KEY), 'service S3'), value, now);
+  const { account, region, id } = record;
+  const materials = [newMaterial(account, now)];
+  return {
+    nameInFacts: arnOf(record),
+    account,
+    name: { account, region, id },
+    record,
+    materials,
+    isSupposed: true,
+  };
 }
 
 /**
  * Returns the keys of the objects and uploads. If the whole bucket is re-encrypted, its default key counts
  * too.
  */
-async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promise<readonly OldKey[]> {
+async function oldKeysOf(
+  sources: ReporterParts,
+  { bucket, prefix, isExact }: Scope,
+): Promise<readonly OldKey[]> {
+  const { rows } = sources;
   const { account, encryption } = bucket.value;
   const stored = await materialsIn(rows, bucket, prefix, isExact);
   // Objects under customer-provided keys are not re-encrypted.
@@ -207,7 +252,7 @@ async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promis
   const history =
     encryption.algorithm === 'AES256'
       ? await s3RootHistory(rows, account)
-      : await findKey(rows, bucket, encryption.key ?? 'alias/aws/s3').catch(ignoreUnknown);
+      : await findKey(sources, bucket, encryption.key ?? MANAGED_KEY).catch(ignoreUnknown);
   // A default key that cannot be found counts as SSE-S3, which every user of the bucket can use.
   const name = history?.name;
   if (byKey.has(name && keyArn(name, name.id))) return old;
@@ -232,7 +277,7 @@ async function protectionOf(
   if (name === undefined) return { aliases: [] };
   const arn = keyArn(name, name.id);
   if (history?.record === undefined) return { arn, aliases: [] };
-  const { aliases } = await findSubject(rows, arn);
+  const aliases = history.isSupposed ? [MANAGED_KEY] : (await findSubject(rows, arn)).aliases;
   return { arn, aliases, gate: await withArns(await keyGate(rows, history.record), show) };
 }
 
