@@ -163,3 +163,6 @@ export const COMPANY_COUNTRIES =
   '(1) its own country, (2) its parent company’s, and (3) the country where the machine stands';
 export const YOUR_COUNTRIES =
   '(1) your country, (2) your parent company’s, and (3) the countries where your own machines stand';
+
+/** The operator's answer that removes a party's declared jurisdictions. */
+export const UNKNOWN_JURISDICTION = 'unknown';

@@ -116,7 +116,6 @@ test('the preview counts an earlier provider, as the answers do', async (t) => {
 
 test('the last country of a provider is removed, and many parties fit 1,280 pixels', async (t) => {
   const page = await open(t, '/custody/options');
-  await page.setViewportSize({ width: 1280, height: 900 });
   await choose(page, 'Who runs this server?', 'A provider');
   await choose(page, 'Where does the machine stand?', 'In a cloud or data centre');
   await field(page, 'Hosting provider').fill("O'Neill Hosting");
@@ -131,6 +130,7 @@ test('the last country of a provider is removed, and many parties fit 1,280 pixe
   const overflowing = `[...document.querySelectorAll('.options :is(th, td)')]
     .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.innerText)`;
   for (const law of ['Dutch', 'Australian', 'Japanese', 'Canadian', 'Italian']) {
+    await page.setViewportSize({ width: 1280, height: 900 });
     await choose(page, 'The provider’s jurisdictions', `${law} law`);
     await answersOn(page, `${law} government`);
     const columns = await page.getByRole('columnheader').count();

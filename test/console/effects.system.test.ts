@@ -40,7 +40,7 @@ const describeKey = async (KeyId: string) =>
 async function finishWizard(page: Page): Promise<KeyMetadata> {
   await button(page, 'Skip to Review').click();
   await button(page, 'Create key').click();
-  await page.waitForURL(/keys\/[\w-]{36}$/);
+  await button(page, 'Schedule deletion').waitFor();
   return describeKey(page.url().split('/').at(-1) ?? '');
 }
 
@@ -166,9 +166,8 @@ test('users, groups and roles named with dots can be opened', async (t) => {
 });
 
 test('the wizard preselects HMAC_256 and ML_KEM_768', async (t) => {
-  const page = await open(t, '/keys');
   for (const [usage, spec] of Object.entries({ MACs: 'HMAC_256', Encapsulate: 'ML_KEM_768' })) {
-    await goTo(page, '/keys/create');
+    const page = await open(t, '/keys/create');
     await choose(page, 'Usage', usage);
     assert.equal((await finishWizard(page)).KeySpec, spec);
   }

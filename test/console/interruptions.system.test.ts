@@ -106,6 +106,7 @@ test('after a lost answer, a form says that the change may have been made, and l
 });
 
 test('a retry creates no second volume, and does not reverse a setting', async (t) => {
+  await ec2('DisableEbsEncryptionByDefault');
   const page = await open(t, '/volumes/create');
   await field(page, 'Name (optional)').fill('once');
   await loseAnswer(page, 'CreateVolume');
@@ -119,7 +120,6 @@ test('a retry creates no second volume, and does not reverse a setting', async (
   await sees(page, 'The volume was created.');
   assert.equal((await ec2('DescribeVolumes')).match(/>once</g)?.length, 1);
 
-  await ec2('DisableEbsEncryptionByDefault');
   await goTo(page, '/volumes');
   await loseAnswer(page, 'EnableEbsEncryptionByDefault');
   await submit(await openDialog(page, 'Always encrypt'), 'Always encrypt');
@@ -219,6 +219,7 @@ test('the dialogs of users and volumes keep what someone else has changed', asyn
   const created = await ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: '1' });
   const [id = ''] = /vol-\w+/.exec(created) ?? [];
   await goTo(page, `/volumes/${id}`);
+  await button(page, 'Resize').waitFor();
   await openDialog(page, 'Rename');
   await ec2('CreateTags', { 'ResourceId.1': id, 'Tag.1.Key': 'Name', 'Tag.1.Value': 'theirs' });
   await refuses(dialog, 'Rename');

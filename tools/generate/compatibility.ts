@@ -198,6 +198,7 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`, is stored and listed but allows nothing.
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
+- If a key policy names a user or role that does not exist, the JSON error names it in the additional member \`Detail\`.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
 - At most four \`GetParametersForImport\` calls per account generate key pairs at a time. Further calls get
   \`ThrottlingException\`, which SDKs retry after a delay.

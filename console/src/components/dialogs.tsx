@@ -121,7 +121,13 @@ export const ConfirmButton = ({
 /** If a reload disables the action, for example because its row is gone, the dialog keeps its text. */
 function ConfirmDialog(props: ActionModalProps) {
   const opened = useOpenedWith(props);
-  return props.disabled ? <ActionModal {...opened} disabled /> : <ActionModal {...props} />;
+  const { children, ...dialog } = props.disabled ? { ...opened, disabled: true } : props;
+  return (
+    <ActionModal {...dialog}>
+      {/* The form would put each part of a sentence with values on a line of its own. */}
+      <div>{children}</div>
+    </ActionModal>
+  );
 }
 
 /**

@@ -7,6 +7,7 @@
  * can remove those of the other. A change can therefore need both steps. The preview ends only when the
  * server's declarations equal the answers.
  */
+
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
 import FormField from '@cloudscape-design/components/form-field';
@@ -14,6 +15,7 @@ import Input from '@cloudscape-design/components/input';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { quoteForShell } from '../../../src/base/text/printable.ts';
+import { UNKNOWN_JURISDICTION } from '../../../src/custody-rules/jurisdictions.ts';
 import { jurisdictionListText, setUpText } from '../../../src/custody-rules/set-up-text.ts';
 import { runnable } from '../api/command.ts';
 import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
@@ -151,13 +153,14 @@ function declareCommand(
 ): string | undefined {
   const { RunBy, Machine, Host = '', OperatorJurisdictions, HostJurisdictions, YourJurisdictions } = setUp;
   if (Machine === 'undeclared') return undefined;
-  // An omitted option keeps the declared list, and an empty value removes it.
-  const option = (name: string, jurisdictions: readonly string[], before: readonly string[]) =>
-    jurisdictions.length + before.length > 0 ? [name, jurisdictions.join()] : [];
+  // An omitted option would keep the list that was declared `before`.
+  const option = (name: string, jurisdictions: readonly string[], before: readonly string[], party = '') =>
+    jurisdictions.length + before.length > 0
+      ? [name, party + (jurisdictions.join() || UNKNOWN_JURISDICTION)]
+      : [];
   const ofOperator = (all: readonly string[]) =>
     option('--jurisdiction', all, declared.OperatorJurisdictions);
-  const ofAccount =
-    YourJurisdictions.length > 0 ? ['--jurisdiction', `${account}=${YourJurisdictions.join()}`] : [];
+  const ofAccount = option('--jurisdiction', YourJurisdictions, declared.YourJurisdictions, `${account}=`);
   // If you run the server, the operator's jurisdictions are yours, unless others were declared for the
   // account.
   const hasOthers =

@@ -85,7 +85,7 @@ export function unlockStep(cluster: Cluster, { region, stores }: Surroundings) {
   if (SourceBackupId !== undefined)
     return step(
       commandIn(region, 'key-store unlock --secrets FILE', ClusterId),
-      'FILE is the secrets file of the cluster that the backup was made of. If that cluster had no such file, see docs/reference/hsm.md.',
+      'FILE is the secrets file of the cluster that the backup was made of. If that cluster had no such file, see docs/reference/hsm.md#restore-a-cluster-from-an-older-backup.',
     );
   return step(
     `lockholm hsm unlock --cluster-id ${quote(ClusterId)}`,

@@ -16,6 +16,7 @@ import {
   type Jurisdiction,
   OWN_PREMISES,
   parseJurisdiction,
+  UNKNOWN_JURISDICTION,
   unknownJurisdiction,
 } from '@lockholm/custody-rules/jurisdictions';
 import {
@@ -214,7 +215,7 @@ const provider: Topic = (name, context) => {
 const providerJurisdiction: Topic = (answer, context) => {
   const companies = companiesOn(context);
   if (companies.length === 0) throw usage('--provider-jurisdiction needs --provider with a name.');
-  return underJurisdictions(companies, jurisdictionsIn(answer));
+  return underJurisdictions(companies, answer);
 };
 
 /**
@@ -251,13 +252,15 @@ const issuer: Topic = (answer, { known, facts }) => {
   };
 };
 
-const underJurisdictions = (
-  names: readonly string[],
-  jurisdictions: readonly Jurisdiction[],
-): Replacement => ({
+/** Replaces the jurisdictions of parties. The answer `unknown` removes them. */
+const underJurisdictions = (names: readonly string[], answer: string): Replacement => ({
   instead: names.map((name) => ({ fact: 'jurisdiction', party: name })),
   facts: names.flatMap((name) =>
-    jurisdictions.map((jurisdiction) => ({ fact: 'jurisdiction', party: name, jurisdiction })),
+    jurisdictionsIn(answer === UNKNOWN_JURISDICTION ? '' : answer).map((jurisdiction) => ({
+      fact: 'jurisdiction',
+      party: name,
+      jurisdiction,
+    })),
   ),
 });
 
@@ -267,7 +270,7 @@ const underJurisdictions = (
  */
 const jurisdiction: Topic = (answer, { known, facts }) => {
   const [given, jurisdictions] = answer.includes('=') ? pairOf(answer, 'NAME=COUNTRY') : [OPERATOR, answer];
-  return underJurisdictions([known.party(given, facts)], jurisdictionsIn(jurisdictions));
+  return underJurisdictions([known.party(given, facts)], jurisdictions);
 };
 
 /** The roles on the data owner's side. */

@@ -7,12 +7,14 @@
  * how to connect to it.
  */
 
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
 import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import { isTagText } from '@lockholm/base/aws/tags';
 import { syncFolder } from '@lockholm/base/files/durable-file';
 import { assertDefined } from '@lockholm/base/ids';
 import { addressText } from '@lockholm/base/net/address';
@@ -61,6 +63,9 @@ export interface Setup {
 /** The cluster tag whose value is the name of the key store that the cluster was created for. */
 const TAG = 'key-store';
 
+/** Returns that tag's value. A name that a tag cannot hold, such as one with an apostrophe, is hashed. */
+const tagValueOf = (name: string): string => (isTagText(name) ? name : `sha256:${hash('sha256', name)}`);
+
 /** Returns the id of the cluster that an earlier run created for the key store, or else creates a cluster. */
 export async function findOrCreateCluster(api: ApiClient, name: string, device?: string): Promise<string> {
   const clusters = await allPages(async (NextToken) => {
@@ -69,7 +74,8 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
   });
   const found = clusters.find(
     ({ State, TagList }) =>
-      !State?.startsWith('DELETE') && TagList?.some(({ Key, Value }) => Key === TAG && Value === name),
+      !State?.startsWith('DELETE') &&
+      TagList?.some(({ Key, Value }) => Key === TAG && Value === tagValueOf(name)),
   );
   if (found !== undefined) requireDevice(found, device);
   showStep(found === undefined ? 'Creating a cluster' : `Continuing with ${found.ClusterId}`);
@@ -79,7 +85,7 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
     Mode: 'NON_FIPS',
     SubnetIds: ['subnet-0000000a', 'subnet-0000000b'],
     TagList: [
-      { Key: TAG, Value: name },
+      { Key: TAG, Value: tagValueOf(name) },
       ...(device === undefined ? [] : [{ Key: DEVICE_TAG, Value: device }]),
     ],
   });
