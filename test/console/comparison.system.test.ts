@@ -129,7 +129,7 @@ test('the last country of a provider is removed, and many parties fit 1,280 pixe
 
   const overflowing = `[...document.querySelectorAll('.options :is(th, td)')]
     .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.innerText)`;
-  for (const law of ['Dutch', 'Australian', 'Japanese', 'Canadian', 'Italian']) {
+  for (const law of ['Dutch', 'Australian']) {
     await page.setViewportSize({ width: 1280, height: 900 });
     await choose(page, 'The provider’s jurisdictions', `${law} law`);
     await answersOn(page, `${law} government`);

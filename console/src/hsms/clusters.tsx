@@ -124,7 +124,7 @@ export function ClusterPage() {
 const UnlockButton = ({ command, hint }: ReturnType<typeof unlockStep>) => (
   <CommandButton text="Unlock" title="Unlock the HSMs" command={command}>
     After a restart or a restore, HSMs in manual unlock mode wait for their unlock code, which never enters
-    the browser. {hint}
+    the browser. <Prose>{hint}</Prose>
   </CommandButton>
 );
 
