@@ -124,11 +124,11 @@ test('the preview for aws/s3 is the same before its first use, and does not crea
   const Condition = { StringNotEquals: { 's3:x-amz-server-side-encryption-aws-kms-key-id': old } };
   const pin = { Effect: 'Deny', Principal: '*', Action: 's3:PutObject', Resource: 'arn:aws:s3:::early/*' };
   await createBucket('early', old, { ...pin, Condition });
-  await createUser('keyless', allow('s3:GetObject', 'arn:aws:s3:::early/*'));
+  await createUser('early-reader', allow('s3:GetObject', 'arn:aws:s3:::early/*'));
   await createBucket('unpinned', old);
   const findings = ({ Losses, Gains, Worse }: PreviewRekeyResponse) => ({ Losses, Gains, Worse });
   const before = await preview('early', 'alias/aws/s3');
-  assert.deepEqual(before.Gains, [`${IAM}:user/keyless`]);
+  assert.deepEqual(before.Gains, [`${IAM}:user/early-reader`]);
   assert.deepEqual([before.Steps, before.LaterSteps], [[], []]);
   assert.deepEqual((await preview('unpinned', before.KeyArn)).Unchecked, []);
   assert.equal(JSON.parse(succeeded(await call('kms:ListKeys', {}))).Keys.length, 1);

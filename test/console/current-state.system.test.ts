@@ -244,6 +244,22 @@ test('after a failed start, Re-encrypt keeps the chosen key', async (t) => {
   await sees(page, 'Nothing was moved. Every version is under alias/paused already.');
 });
 
+test('a new default key takes the place of the key of a failed Re-encrypt', async (t) => {
+  const Bucket = await createBucket('reconsidered', first);
+  await json('kms', 'TrentService.DisableKey', { KeyId: await createKey('unusable') });
+  const page = await open(t, '/buckets/reconsidered');
+  const dialog = await openDialog(page, 'Re-encrypt');
+  await choose(page, 'KMS key', 'unusable');
+  await button(dialog, 'Re-encrypt').click();
+  await sees(page, 'choose Re-encrypt again, with alias/unusable.');
+  await submit(dialog, 'Cancel');
+  await setDefault(Bucket, second);
+  await button(page, 'Refresh objects').click();
+  await link(page, 'second').waitFor();
+  await submit(await openDialog(page, 'Re-encrypt'), 'Re-encrypt');
+  assert.equal(await keyOf(Bucket), second);
+});
+
 test('a bucket is re-encrypted under SSE-S3, and then under aws/s3 at its first use', async (t) => {
   const Bucket = await createBucket('switched', first);
   await setDefault(Bucket);

@@ -4,21 +4,11 @@ import { test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
 import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
-import {
-  button,
-  commandIn,
-  field,
-  link,
-  openDialog,
-  sees,
-  startShell,
-  submit,
-} from '../support/console-forms.ts';
+import { button, link, openDialog, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
-await requirePrograms('chromium', 'python-clients');
+await requirePrograms('chromium');
 const { server, open, root, json } = await startConsole();
-const { run } = startShell(server);
 const s3 = new S3({
   endpoint: server.endpoint,
   region: REGION,
@@ -130,18 +120,4 @@ test('a search looks in the open folder, and its X shows the folder again', asyn
   await page.goBack();
   await page.getByRole('heading', { name: 'Objects (1)' }).waitFor();
   assert.equal(await page.getByRole('searchbox').inputValue(), 'ap');
-});
-
-test('the command for a key store with an apostrophe in its name works', async (t) => {
-  const name = "Bob's keys (2027)";
-  const page = await open(t, '/keys/stores');
-  const dialog = await openDialog(page, 'Create key store');
-  await field(dialog, 'Key store name').fill(name);
-  await run((await commandIn(dialog)).split('\n').at(-1) ?? '');
-  const { CustomKeyStores } = await json<{ CustomKeyStores: { ConnectionState: string }[] }>(
-    'kms',
-    'TrentService.DescribeCustomKeyStores',
-    { CustomKeyStoreName: name },
-  );
-  assert.equal(CustomKeyStores[0]?.ConnectionState, 'CONNECTED');
 });

@@ -55,21 +55,29 @@ export function RekeyStep({ command }: { readonly command: string }) {
   );
 }
 
-/** The key of a re-encryption that has not finished. Undefined keeps each version's key. */
+/** A re-encryption that has not finished. */
 interface Attempt {
+  /** Undefined keeps each version's key. */
   readonly key: string | undefined;
+  /** The bucket's default key at that time. */
+  readonly bucketKey: string | undefined;
 }
 
 /**
- * After a failure, the dialog opens with the same key again. The bucket's default key would be the wrong
- * choice, because it is still the old key if the failure came at the start.
+ * A re-encryption that fails at its start leaves the old default key in place. Until the default changes, the
+ * dialog therefore opens with the key of that attempt.
  */
 export function RekeyButton({ disabled = false, ...props }: RekeyProps & { readonly disabled?: boolean }) {
   const [unfinished, setUnfinished] = useState<Attempt>();
   return (
     <DialogButton text="Re-encrypt" disabled={disabled}>
       {(onClose) => (
-        <RekeyDialog {...props} unfinished={unfinished} onAttempt={setUnfinished} onClose={onClose} />
+        <RekeyDialog
+          {...props}
+          unfinished={unfinished?.bucketKey === props.bucketKey ? unfinished : undefined}
+          onAttempt={setUnfinished}
+          onClose={onClose}
+        />
       )}
     </DialogButton>
   );
@@ -103,7 +111,7 @@ function RekeyDialog({
     // The key becomes the default, so a move to the former default would undo another user's change.
     if (seen !== undefined && key === seen && (defaultKeyOf(await getEncryption(name)) ?? SSE_S3) !== seen)
       throw staleError('The default encryption');
-    onAttempt({ key });
+    onAttempt({ key, bucketKey });
     await rekey(name, key, signal, setProgress);
     onAttempt(undefined);
   }

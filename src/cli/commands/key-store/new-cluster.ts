@@ -60,10 +60,10 @@ export interface Setup {
   readonly folder: SecretsFolder;
 }
 
-/** The cluster tag whose value identifies the key store that the cluster was created for. */
+/** The cluster tag whose value is the name of the key store that the cluster was created for. */
 const TAG = 'key-store';
 
-/** Returns the key store's name, or its hash if a tag cannot hold one of its characters, such as `'`. */
+/** Returns that tag's value. A name that a tag cannot hold, such as one with an apostrophe, is hashed. */
 const tagValueOf = (name: string): string => (isTagText(name) ? name : `sha256:${hash('sha256', name)}`);
 
 /** Returns the id of the cluster that an earlier run created for the key store, or else creates a cluster. */
