@@ -7,9 +7,10 @@ import { notify } from '../components/notifications.tsx';
 import { LifecycleRules } from './lifecycle.tsx';
 import { ObjectLock, useLock } from './object-lock.tsx';
 import { type BucketProps, Setting, useSetting } from './setting.tsx';
+import type { Versioning as VersioningState } from './versioning.ts';
 
 const useVersioning = (bucket: string) =>
-  useSetting(bucket, 'versioning', ({ xml }) => childText(xml, 'Status') ?? 'Off');
+  useSetting(bucket, 'versioning', ({ xml }) => (childText(xml, 'Status') ?? 'Off') as VersioningState);
 
 export function Properties({ bucket }: BucketProps) {
   const versioning = useVersioning(bucket).data;
@@ -17,7 +18,7 @@ export function Properties({ bucket }: BucketProps) {
     <SpaceBetween size="l">
       <Versioning bucket={bucket} />
       <ObjectLock bucket={bucket} lacksVersioning={versioning !== undefined && versioning !== 'Enabled'} />
-      <LifecycleRules bucket={bucket} />
+      <LifecycleRules bucket={bucket} versioning={versioning} />
     </SpaceBetween>
   );
 }
