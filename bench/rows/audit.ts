@@ -53,18 +53,27 @@ const search = (expected: number, inputOf: (log: BusyLog) => Input): SetUp =>
     }),
   );
 
-const keyUseChart = on(busyLog, ({ pids, target }, events) => ({
-  pids,
-  async run() {
-    const input = { Period: 3600, Filter: { UsesKey: true }, StartTime: daysAgo(1) };
-    const pages = await Array.fromAsync(queryPages(target, 'CountEvents', input));
-    const counts = pages.flatMap(({ Counts }) => Counts as { Count: number }[]);
-    assert.equal(
-      counts.reduce((sum, { Count }) => sum + Count, 0),
-      events + RECENT,
-    );
-  },
-}));
+/** The number of pages that the console reads for a visit. */
+const PAGES_PER_VISIT = 6;
+
+const keyUseChart = on(busyLog, ({ pids, target }, events) => {
+  let counted = 0;
+  return {
+    pids,
+    async run() {
+      const input = { Period: 3600, ByCaller: true, Filter: { UsesKey: true }, StartTime: daysAgo(1) };
+      const counts: { Count: number }[] = [];
+      let pages = 0;
+      for await (const { Counts } of queryPages(target, 'CountEvents', input)) {
+        counts.push(...(Counts as typeof counts));
+        if (++pages === PAGES_PER_VISIT) break;
+      }
+      counted = counts.reduce((sum, { Count }) => sum + Count, 0);
+      assert.ok(pages === PAGES_PER_VISIT ? counted > 0 : counted === events + RECENT);
+    },
+    finish: () => `a visit counts ${counted} calls`,
+  };
+});
 
 /** `lockholm audit tail` for the operator, which reads the data folder. */
 const tail = (expected: number, ...flags: string[]): SetUp =>
@@ -124,7 +133,7 @@ export const auditRows: readonly Row[] = [
   {
     ...ofConsole,
     name: 'audit/key-use-chart',
-    operation: 'CountEvents of key uses by hour',
+    operation: 'CountEvents for a visit to Key use',
     ours: keyUseChart,
   },
   {

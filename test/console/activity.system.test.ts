@@ -67,6 +67,33 @@ test('the chart and the table count the uses of keys', async (t) => {
   await page.getByText('No use of a key matches the filters.').first().waitFor();
 });
 
+test('Key use scans once, stops after a fixed number of pages, and continues on request', async (t) => {
+  const page = await open(t, '/activity');
+  const tokens: unknown[] = [];
+  // The log seems to have eight pages, each with the server's real counts.
+  await page.route('**', async (route) => {
+    if (!route.request().headers()['x-amz-target']?.endsWith('.CountEvents')) return route.fallback();
+    tokens.push(route.request().postDataJSON().NextToken);
+    const { Counts } = await json<{ Counts: object[] }>('lockholm', 'Lockholm.CountEvents', {
+      ...route.request().postDataJSON(),
+      NextToken: undefined,
+    });
+    return route.fulfill({
+      headers: { 'access-control-allow-origin': '*' },
+      json: { Counts, NextToken: tokens.length < 8 ? `${tokens.length}` : undefined },
+    });
+  });
+  await link(page, 'Key use').click();
+  await page.getByRole('heading', { name: 'Calls (24+)' }).waitFor();
+  await sees(page, /These figures cover the calls since .* are not counted yet/);
+  assert.deepEqual(tokens, [undefined, '1', '2', '3', '4', '5']);
+  await checkPage(page, 'key-use-partial');
+  await button(page, 'Count earlier calls').click();
+  await page.getByRole('heading', { name: 'Calls (32)' }).waitFor();
+  await page.getByRole('row', { name: /user\/app .* Encrypt 24/ }).waitFor();
+  assert.equal(await button(page, 'Count earlier calls').count(), 0);
+});
+
 test('Key use finds the callers of a key by its alias, and says if there is no such alias', async (t) => {
   await json('kms', 'TrentService.CreateAlias', {
     AliasName: 'alias/payroll',

@@ -1,42 +1,20 @@
 /** The Key use page: a chart of the calls that used the account's KMS keys, and a table of their callers. */
 
+import Alert from '@cloudscape-design/components/alert';
 import BarChart from '@cloudscape-design/components/bar-chart';
+import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
-import { useQuery } from '@tanstack/react-query';
 import { failureOf, operationLabel } from '../../../src/base/aws/event-result.ts';
-import { type CountEventsRequest, type EventCount, lockholm } from '../api/lockholm.ts';
-import { asList, loadAll } from '../api/queries.ts';
+import type { EventCount } from '../api/lockholm.ts';
+import { asList } from '../api/queries.ts';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, LogLink, NoMatch, type Range, useFilters } from './filters.tsx';
+import { useKeyUses } from './key-uses.ts';
 import { Caller, originText, Text } from './log.tsx';
-
-/** Loads counts of events. It follows the API's pagination to the end, so that no total is too low. */
-const loadCounts = (input: CountEventsRequest, signal: AbortSignal): Promise<readonly EventCount[]> =>
-  loadAll(async (NextToken) => {
-    const page = await lockholm.call('CountEvents', { ...input, NextToken }, { signal });
-    return { items: page.Counts, next: page.NextToken };
-  });
-
-/** Loads the counts of the chart and of the table in one query, so that both are equally recent. */
-function useCounts() {
-  const { range, filter, visit } = useFilters();
-  return useQuery({
-    queryKey: ['key-uses', filter, range.value, visit],
-    async queryFn({ signal }) {
-      const input = { Filter: { ...filter, UsesKey: true }, StartTime: Date.now() - range.ms };
-      const [periods, callers] = await Promise.all([
-        loadCounts({ ...input, Period: range.periodMs / 1000 }, signal),
-        loadCounts({ ...input, ByCaller: true }, signal),
-      ]);
-      return { periods, callers, start: input.StartTime };
-    },
-    gcTime: 0,
-  });
-}
 
 const total = (counts: readonly EventCount[]): number => counts.reduce((sum, { Count }) => sum + Count, 0);
 
@@ -87,18 +65,33 @@ const columns: readonly Column<EventCount>[] = [
 
 export function KeyUsePage() {
   const { range, isFiltered } = useFilters();
-  const counts = useCounts();
-  const empty = isFiltered ? 'No use of a key matches the filters.' : 'No key was used in this time.';
+  const query = useKeyUses();
+  const counts = query.data?.counts ?? [];
+  const none = isFiltered ? 'No use of a key matches the filters.' : 'No key was used in this time.';
+  const empty = query.hasNextPage ? 'No use of a key was found so far.' : none;
   return (
     <Page
       title="Key use"
       description="The calls that used a KMS key of your account. Reading the server’s memory or disk leaves no event."
     >
       <Filters hasKinds={false} />
+      {query.hasNextPage && (
+        <Alert
+          type="warning"
+          action={
+            <Button loading={query.isFetching} onClick={() => void query.fetchNextPage()}>
+              Count earlier calls
+            </Button>
+          }
+        >
+          <Coverage counts={counts} /> The earlier calls of the {range.label.toLowerCase()} are not counted
+          yet.
+        </Alert>
+      )}
       <Container
         header={
           <Header
-            counter={counts.data && `(${total(counts.data.periods).toLocaleString('en')})`}
+            counter={query.data && `(${total(counts).toLocaleString('en')}${query.hasNextPage ? '+' : ''})`}
             description={
               <>
                 A denied call uses no key, so it is not counted.{' '}
@@ -110,27 +103,34 @@ export function KeyUsePage() {
           </Header>
         }
       >
-        <Loaded query={counts}>
-          {({ periods, start }) =>
-            periods.length === 0 ? (
-              <NoMatch text={empty} isOfOneKind={isFiltered} />
-            ) : (
-              <Chart counts={periods} start={start} range={range} />
-            )
-          }
+        <Loaded query={query}>
+          {({ start }) => {
+            if (counts.length > 0) return <Chart counts={counts} start={start} range={range} />;
+            return query.hasNextPage ? empty : <NoMatch text={empty} isOfOneKind={isFiltered} />;
+          }}
         </Loaded>
       </Container>
-      {!counts.error && (
+      {!query.error && (
         <ResourceTable
           title="Callers"
-          count={new Set(counts.data?.callers.map(({ Principal }) => Principal)).size}
-          list={asList(counts, ({ callers }) => byCaller(callers))}
+          count={new Set(counts.map(({ Principal }) => Principal)).size}
+          list={asList(query, () => byCaller(counts))}
           idOf={idOf}
           columns={columns}
           empty={empty}
         />
       )}
     </Page>
+  );
+}
+
+function Coverage({ counts }: { readonly counts: readonly EventCount[] }) {
+  if (counts.length === 0) return 'Only the newest events were searched.';
+  return (
+    <>
+      These figures cover the calls since{' '}
+      <Time value={counts.reduce((oldest, { First }) => Math.min(oldest, First), Infinity)} />.
+    </>
   );
 }
 
