@@ -36,7 +36,7 @@ test('the log is filtered, and shows a record as text', async (t) => {
   await page.getByRole('button', { name: 'CreateKey' }).click();
   await page.getByRole('dialog').getByText(MARKUP).waitFor();
   assert.equal(await page.locator('[role=dialog] :is(img, b)').count(), 0);
-  await page.keyboard.press('Escape');
+  await page.getByRole('dialog').getByRole('button').first().press('Escape');
 
   await page.getByRole('button', { name: 'Show' }).click();
   await page.getByRole('option', { name: 'Failed calls' }).click();
@@ -48,7 +48,7 @@ test('the log is filtered, and shows a record as text', async (t) => {
     .getByText(/^No identity-based policy allows kms:DisableKey on /)
     .waitFor();
   await checkPage(page, 'log-denial');
-  await page.keyboard.press('Escape');
+  await page.getByRole('dialog').getByRole('button').first().press('Escape');
   await page.getByLabel('Event name').fill('Decrypt');
   await page.keyboard.press('Enter');
   await page.getByText('No event of the kind “Failed calls” matches the filters.').waitFor();
