@@ -3,6 +3,7 @@
  * keys. kind.ts runs these definitions.
  */
 
+import { actionsOn } from './actions.ts';
 import { OWN_SNAPSHOTS } from './ebs.ts';
 import { policyOpenings } from './external-principals.ts';
 import { arnOf, defineKind, type ExamineKind, keyIf, keyOr } from './kind.ts';
@@ -71,8 +72,7 @@ export const backupKinds: readonly ExamineKind[] = [
         : keyOr(vault.EncryptionKeyArn, 'unknown'),
     async openings(_, { name, arn, scope }) {
       const answer = await scope.call('backup:GetBackupVaultAccessPolicy', { BackupVaultName: name });
-      const actions = ['backup:StartRestoreJob', 'backup:StartCopyJob', 'backup:CopyFromBackupVault'];
-      return policyOpenings(scope, answer?.Policy, { arn, actions });
+      return policyOpenings(scope, answer?.Policy, { arn, ...actionsOn.vault });
     },
   }),
   defineKind({

@@ -7,6 +7,7 @@
  * fails, it returns undefined, and the scope records a gap in the report.
  */
 
+import { actionsOn } from './actions.ts';
 import type { CallResult } from './calls.ts';
 import { policyOpenings, restrictPublic } from './external-principals.ts';
 import {
@@ -21,18 +22,8 @@ import { type Opening, permitting, toAccounts, toEverybody, toParty } from './op
 import { ALLOW_ALL, equalTo, oneOf, type Rule } from './permissions.ts';
 import type { Scope } from './scope.ts';
 
-const s3Actions = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);
-/** Changing an ACL counts as read access, because the caller could grant that access to itself. */
-const OBJECT_READ_ACTIONS = s3Actions(
-  'GetObject',
-  'GetObjectVersion',
-  'GetObjectVersionForReplication',
-  'PutObjectAcl',
-  'PutObjectVersionAcl',
-);
-const BUCKET_READ_ACTIONS = s3Actions('ListBucket', 'ListBucketVersions', 'PutBucketAcl');
 /** Write access is reported only if it is public, because other accounts routinely deliver logs. */
-const WRITE_ACTIONS = s3Actions('PutObject', 'DeleteObject', 'DeleteObjectVersion');
+const WRITE_ACTIONS = ['s3:PutObject', 's3:DeleteObject', 's3:DeleteObjectVersion'];
 
 /** Maps the name of each of the account's buckets to its Region. */
 type BucketRegions = ReadonlyMap<string | undefined, string>;
@@ -107,8 +98,8 @@ async function findPolicyAndAclAccess(bucket: NamedResource): Promise<readonly O
   const { Owner, Grants } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
   scope.require(Grants, "A bucket's ACL");
   const policyAccess = [
-    ...policyOpenings(scope, Policy, { arn: `${arn}/`, actions: OBJECT_READ_ACTIONS }),
-    ...policyOpenings(scope, Policy, { arn, actions: BUCKET_READ_ACTIONS }),
+    ...policyOpenings(scope, Policy, { arn: `${arn}/`, ...actionsOn.object }),
+    ...policyOpenings(scope, Policy, { arn, ...actionsOn.bucket }),
     ...policyOpenings(scope, Policy, { arn: `${arn}/`, actions: WRITE_ACTIONS }).filter(
       ({ isPublic }) => isPublic,
     ),

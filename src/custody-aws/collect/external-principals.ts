@@ -52,6 +52,8 @@ export interface GuardedResource {
   readonly arn: string;
   /** The actions that reveal the data, use the key, or let the caller grant itself such access. */
   readonly actions: readonly string[];
+  /** If this is set, every other action of the service counts too, except these. */
+  readonly harmless?: readonly string[];
 }
 
 const NOT_UNDERSTOOD = 'which has a statement that is not understood';
@@ -74,14 +76,16 @@ export function restrictPublic(openings: readonly Opening[]): readonly Opening[]
 export function policyOpenings(
   scope: Scope,
   text: string | undefined,
-  guarded: GuardedResource,
+  resource: GuardedResource,
 ): readonly Opening[] {
   // Kinesis returns an empty object if a stream has no policy.
   if (!text || text === '{}') return [];
   const document = parseJson(text);
   const given = isObject(document) ? [document.Statement].flat() : [undefined];
   const read = given.map(readStatement);
-  const statements = read.flatMap((each) => (each && coversAny(each, guarded.actions) ? each : []));
+  const parsed = read.filter((each) => each !== undefined);
+  const guarded = { arn: resource.arn, actions: countedActions(parsed, resource) };
+  const statements = parsed.filter((each) => coversAny(each, guarded.actions));
   const isUnderstood = given.every(
     (each, index) => read[index] || (isObject(each) && each.Effect === 'Deny'),
   );
@@ -100,6 +104,27 @@ export function policyOpenings(
       .flatMap((each) => delegatedOpenings(scope, each, permit)),
     ...(isUnderstood ? [] : [permit({ isUnparsed: true })(unparsed)]),
   ];
+}
+
+/** Stands for the unknown part of an action's name. No real name contains it. */
+const UNKNOWN = '#';
+
+/**
+ * Returns the actions that count as access under a policy: the revealing ones, and names that stand for the
+ * actions that AWS has added since. One such name matches only `*` and NotAction. The others come from the
+ * policy's own patterns that match no known action. So `kms:Describe*` is judged by today's actions.
+ */
+function countedActions(
+  statements: readonly Statement[],
+  { actions, harmless }: GuardedResource,
+): readonly string[] {
+  if (harmless === undefined) return actions;
+  const known = [...actions, ...harmless];
+  const prefix = `${known[0]?.split(':')[0]}:`;
+  const unknown = [...new Set(statements.flatMap(({ action }) => action.values))]
+    .filter((name) => name.toLowerCase().startsWith(prefix) && !coversAny({ action: oneOf(name) }, known))
+    .map((name) => name.replace(/[*?]/g, UNKNOWN));
+  return [...actions, prefix + UNKNOWN, ...unknown];
 }
 
 /**

@@ -4,6 +4,7 @@
  *
  * A `Scope` makes the calls in one account and Region, and records those that fail.
  */
+import { actionsOn } from './actions.ts';
 import type { CallResult } from './calls.ts';
 import { policyOpenings } from './external-principals.ts';
 import type { Access } from './keys.ts';
@@ -53,10 +54,7 @@ async function examineBackup(regional: Scope, backup: Backup): Promise<HsmBackup
     backup.BackupState === 'READY'
       ? await scope.call('cloudhsm:GetResourcePolicy', { ResourceArn: arn })
       : undefined;
-  const openings = policyOpenings(scope, shared?.Policy, {
-    arn,
-    actions: ['cloudhsm:DescribeBackups', 'cloudhsm:CreateCluster'],
-  });
+  const openings = policyOpenings(scope, shared?.Policy, { arn, ...actionsOn.hsmBackup });
   // If the backup is a copy from another Region, its cluster is in the source Region.
   const cluster = backup.SourceCluster ?? backup.ClusterId ?? 'A cluster without a name';
   return {

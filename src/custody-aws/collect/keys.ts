@@ -4,7 +4,9 @@
  *
  * Calls go through a `Scope`, which records anything that could not be examined as a "gap".
  */
+
 import type { KeyState, OriginType } from '@lockholm/base/aws/shapes/kms';
+import { actionsOn } from './actions.ts';
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
 import { policyOpenings } from './external-principals.ts';
@@ -89,17 +91,6 @@ const risks = new Map<string | undefined, string | undefined>(
     Unavailable: 'is in a key store that is disconnected',
   } satisfies Record<KeyState, string | undefined>),
 );
-
-const KEY_USE = [
-  'Decrypt',
-  'ReEncryptFrom',
-  'GenerateDataKey',
-  'GenerateDataKeyPair',
-  'CreateGrant',
-  'Sign',
-  'GenerateMac',
-  'DeriveSharedSecret',
-].map((action) => `kms:${action}`);
 
 /**
  * Whether an ARN names the alias of an AWS managed key, such as `alias/aws/ebs`. AWS creates the key on first
@@ -249,7 +240,7 @@ async function examineAccess(scope: Scope, arn: string): Promise<Access> {
   scope.require(Policy, "A key's policy");
   const { Grants = [] } = (await scope.call('kms:ListGrants', { KeyId: arn, Limit: 100 })) ?? {};
   const openings = [
-    ...policyOpenings(scope, Policy, { arn, actions: KEY_USE }),
+    ...policyOpenings(scope, Policy, { arn, ...actionsOn.key }),
     ...grantOpenings(scope, Grants),
   ];
   return { openings, isComplete: scope.isComplete };

@@ -7,9 +7,10 @@
  * functions that list its resources, read their key setting, and find their external access ("openings").
  * kind.ts runs the definitions, and documents their fields. An unrecognised setting is reported as not known.
  *
- * A new kind also needs its SDK commands in commands.ts, its response fields in calls.ts, and the time for
- * which AWS keeps its data key in lifetimes.ts.
+ * A new kind also needs its SDK commands in commands.ts, its response fields in calls.ts, the time for
+ * which AWS keeps its data key in lifetimes.ts, and the actions of its policy in actions.ts.
  */
+import { actionsOn, type ClassifiedActions } from './actions.ts';
 import { backupKinds } from './backup.ts';
 import { ebsKinds } from './ebs.ts';
 import { policyOpenings } from './external-principals.ts';
@@ -21,8 +22,8 @@ import { secretKind } from './secrets.ts';
 
 const itself = (name: string): string => name;
 
-const byPolicy = ({ arn, scope }: NamedResource, policy: string | undefined, ...actions: readonly string[]) =>
-  policyOpenings(scope, policy, { arn, actions });
+const byPolicy = ({ arn, scope }: NamedResource, policy: string | undefined, actions: ClassifiedActions) =>
+  policyOpenings(scope, policy, { arn, ...actions });
 
 /** Marks openings as conditional, for services that also require a network route, which is not examined. */
 const ifReachable = (openings: readonly Opening[]): readonly Opening[] =>
@@ -34,19 +35,6 @@ const topicAttributes = async ({ scope, arn }: NamedResource) =>
   (await scope.call('sns:GetTopicAttributes', { TopicArn: arn }))?.Attributes;
 const domainStatus = async ({ scope, name }: NamedResource) =>
   (await scope.call('es:DescribeDomain', { DomainName: name }))?.DomainStatus;
-
-/** The actions that return a table's items. A write can return the item that it replaces. */
-const TABLE_READS = [
-  'GetItem',
-  'BatchGetItem',
-  'Query',
-  'Scan',
-  'PartiQLSelect',
-  'ExportTableToPointInTime',
-  'PutItem',
-  'UpdateItem',
-  'DeleteItem',
-].map((action) => `dynamodb:${action}`);
 
 /** The states of a table whose KMS key is unusable. No one can read such a table. */
 const UNREADABLE_TABLE = ['INACCESSIBLE_ENCRYPTION_CREDENTIALS', 'ARCHIVING', 'ARCHIVED'];
@@ -66,7 +54,7 @@ async function tableOpenings(table: NamedResource): Promise<readonly Opening[] |
     return [];
   }
   const answer = await scope.call('dynamodb:GetResourcePolicy', { ResourceArn: arn });
-  return byPolicy(table, answer?.Policy, ...TABLE_READS);
+  return byPolicy(table, answer?.Policy, actionsOn.table);
 }
 
 /**
@@ -127,7 +115,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       });
       // Without a policy, access depends only on the network, which is not examined.
       if (answer && !answer.Policy) return undefined;
-      return ifReachable(byPolicy(system, answer?.Policy, 'elasticfilesystem:ClientMount'));
+      return ifReachable(byPolicy(system, answer?.Policy, actionsOn.fileSystem));
     },
   }),
   defineKind({
@@ -152,7 +140,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       return attributes && keyOr(attributes.KmsMasterKeyId, 'aws-owned');
     },
     openings: async (url, queue) =>
-      byPolicy(queue, (await queueAttributes(queue.scope, url))?.Policy, 'sqs:ReceiveMessage'),
+      byPolicy(queue, (await queueAttributes(queue.scope, url))?.Policy, actionsOn.queue),
   }),
   defineKind({
     kind: 'SNS topic',
@@ -166,14 +154,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     async openings(_, topic) {
       const policy = (await topicAttributes(topic))?.Policy;
       topic.scope.require(policy, "A topic's policy");
-      return byPolicy(
-        topic,
-        policy,
-        'sns:Subscribe',
-        'sns:Receive',
-        'sns:AddPermission',
-        'sns:SetTopicAttributes',
-      );
+      return byPolicy(topic, policy, actionsOn.topic);
     },
   }),
   defineKind({
@@ -197,13 +178,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       const answer = await repository.scope.call('ecr:GetRepositoryPolicy', {
         repositoryName: repository.name,
       });
-      return byPolicy(
-        repository,
-        answer?.policyText,
-        'ecr:BatchGetImage',
-        'ecr:GetDownloadUrlForLayer',
-        'ecr:SetRepositoryPolicy',
-      );
+      return byPolicy(repository, answer?.policyText, actionsOn.repository);
     },
   }),
   defineKind({
@@ -223,13 +198,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     key: (lambda) => keyOr(lambda.KMSKeyArn, 'aws-owned'),
     async openings(_, lambda) {
       const answer = await lambda.scope.call('lambda:GetPolicy', { FunctionName: lambda.name });
-      return byPolicy(
-        lambda,
-        answer?.Policy,
-        'lambda:GetFunction',
-        'lambda:GetFunctionConfiguration',
-        'lambda:UpdateFunctionCode',
-      );
+      return byPolicy(lambda, answer?.Policy, actionsOn.function);
     },
   }),
   defineKind({
@@ -260,7 +229,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     },
     async openings(_, stream) {
       const answer = await stream.scope.call('kinesis:GetResourcePolicy', { ResourceARN: stream.arn });
-      return byPolicy(stream, answer?.Policy, 'kinesis:GetRecords');
+      return byPolicy(stream, answer?.Policy, actionsOn.stream);
     },
   }),
   defineKind({
@@ -287,9 +256,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     },
     async openings(_, domain) {
       const policy = (await domainStatus(domain))?.AccessPolicies;
-      return ifReachable(
-        byPolicy({ ...domain, arn: `${domain.arn}/` }, policy, 'es:ESHttpGet', 'es:ESHttpPost'),
-      );
+      return ifReachable(byPolicy({ ...domain, arn: `${domain.arn}/` }, policy, actionsOn.domain));
     },
   }),
 ];

@@ -44,7 +44,7 @@ function renameCloudFront(value: unknown): unknown {
   };
 }
 
-export function coversAny({ action }: Statement, actions: readonly string[]): boolean {
+export function coversAny({ action }: Pick<Statement, 'action'>, actions: readonly string[]): boolean {
   const covers = compileActions(action);
   const budget = new StepBudget();
   try {

@@ -3,6 +3,7 @@
  * who they are shared with. kind.ts runs this definition.
  */
 
+import { actionsOn } from './actions.ts';
 import type { CallResult } from './calls.ts';
 import { policyOpenings } from './external-principals.ts';
 import { defineKind, type ExamineKind, keyOr, type NamedResource } from './kind.ts';
@@ -65,7 +66,6 @@ export const secretKind: ExamineKind = defineKind({
     if (await isPolicyWithheld(item, secret)) return undefined;
     const { arn, scope } = secret;
     const answer = await scope.call('secretsmanager:GetResourcePolicy', { SecretId: arn });
-    const actions = ['secretsmanager:GetSecretValue', 'secretsmanager:PutResourcePolicy'];
-    return policyOpenings(scope, answer?.ResourcePolicy, { arn, actions });
+    return policyOpenings(scope, answer?.ResourcePolicy, { arn, ...actionsOn.secret });
   },
 });

@@ -3,7 +3,9 @@
  * backups and CloudTrail events, plus the "gaps" that could not be examined. All calls go through a
  * `Recording`, so the same code runs against AWS and against a saved file.
  */
+
 import { unescape as decodePercents } from 'node:querystring';
+import { actionsOn } from './actions.ts';
 import { examineBuckets } from './buckets.ts';
 import { findDeleted } from './deletions.ts';
 import { policyOpenings } from './external-principals.ts';
@@ -163,15 +165,13 @@ async function chooseRegions(home: Scope): Promise<Pick<AccountSurvey, 'regions'
   return { regions: only.length > 0 ? only : [home.region], skipped: [] };
 }
 
-const ASSUME = ['sts:AssumeRole', 'sts:AssumeRoleWithWebIdentity'];
-
 async function examineRoles(home: Scope): Promise<readonly AwsRole[]> {
   const { Roles = [] } = (await home.call('iam:ListRoles', { MaxItems: 1000 })) ?? {};
   return Roles.map(({ Arn: arn = '', RoleName: name = arn, AssumeRolePolicyDocument: encoded }) => {
     const scope = home.about(arn);
     scope.require(encoded, "A role's trust policy");
     // IAM returns the policy URL-encoded.
-    const openings = policyOpenings(scope, encoded && decodePercents(encoded), { arn, actions: ASSUME });
+    const openings = policyOpenings(scope, encoded && decodePercents(encoded), { arn, ...actionsOn.role });
     return { name, arn, account: home.account.id, access: { openings, isComplete: scope.isComplete } };
   });
 }

@@ -173,7 +173,7 @@ export const neverExamined: readonly string[] = [
   'Other services and kinds of resource, such as FSx, SageMaker, Redshift Serverless, machine images and S3 directory buckets.',
   'Who in your own accounts can read, what a role may do once it is assumed, and who can sign in through SAML or your own EKS clusters.',
   'Who can only write, delete or invoke, except for buckets that are publicly writable.',
-  "S3 access points, presigned URLs, Resource Access Manager, subscriptions, and what AWS's services do on behalf of others.",
+  "S3 access points, DynamoDB streams, presigned URLs, Resource Access Manager, subscriptions, and what AWS's services do on behalf of others.",
   'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS, ElastiCache, and EFS without a policy.',
   'The sharing of secrets that are scheduled for deletion, and of tables that are archived or have lost their key, if AWS withholds their policies.',
   'CloudHSM and AWS Backup in a partition that is listed as lacking them, such as China for CloudHSM, if their hosts cannot be reached.',
