@@ -1,4 +1,5 @@
 /** The text with which the CLI and the web console explain why a request was allowed or denied. */
+import { asWord } from '../text/printable.ts';
 
 /** The policy statement or grant that decided a call. */
 export interface DecidingStatement {
@@ -52,7 +53,7 @@ export const policyKindNames: Readonly<Record<string, string>> = {
 /** Returns the lines that name the deciding statements, or the policy that lacks a permission. */
 export function reasonsOf(explanation: DecisionExplanation): readonly string[] {
   const { DeniedObjects, Outcome, Resource } = explanation;
-  if (DeniedObjects === undefined) return decisionLines(explanation);
+  if (DeniedObjects === undefined) return [...tokenLines(explanation), ...decisionLines(explanation)];
   const denied = `Denied objects: ${DeniedObjects.Count} of ${DeniedObjects.Of}.`;
   if (Outcome === 'refused')
     return [
@@ -64,6 +65,12 @@ export function reasonsOf(explanation: DecisionExplanation): readonly string[] {
     'The event has no policy decision for them. Object Lock or a KMS key denied them, or Lockholm 0.10 or older wrote the event.',
   ];
 }
+
+/** The ARN of a token's bearer names only the issuer, so show the subject that the trust policy tested. */
+const tokenLines = ({ Principal = '', PrincipalId }: DecisionExplanation): readonly string[] =>
+  PrincipalId !== undefined && /^arn:[^/]*:oidc-provider\//.test(Principal)
+    ? [`The token's ISSUER:AUDIENCE:SUBJECT is ${asWord(PrincipalId)}`]
+    : [];
 
 function decisionLines({
   Outcome,

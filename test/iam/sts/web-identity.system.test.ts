@@ -8,7 +8,9 @@ import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import aws4 from 'aws4';
+import { registerPolicy } from '../../../src/cli/commands/policy/index.ts';
 import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
+import { inThisProcess } from '../../support/command-line.ts';
 import { startOidcIssuer, type TestIssuer } from '../../support/oidc-issuer.ts';
 import { waitFor } from '../../support/polling.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -152,6 +154,22 @@ test("a token must satisfy the issuer, the operator's settings, the account and 
     'MissingAuthenticationToken',
   );
   assert.equal(await unsigned({ WebIdentityToken, Action: 'CreateUser' }), 'MissingAuthenticationToken');
+});
+
+test('the administrator sees the subject of a token that the trust policy refused', async () => {
+  const explain = async (sub: string) => {
+    assert.equal(await unsigned({ WebIdentityToken: await issuer.token({ sub }) }), 'AccessDenied');
+    const args = ['policy', 'explain', '--profile', 'default', '--endpoint-url', server.endpoint];
+    return (await inThisProcess(registerPolicy, args, { env: clientEnvironment(server) })).stdout;
+  };
+  const subject = 'repo:example@123/shop@456:ref:refs/heads/main';
+  const explained = await explain(subject);
+  assert.ok(explained.includes(`ISSUER:AUDIENCE:SUBJECT is ${provider}:lockholm:${subject}\n`), explained);
+  assert.match(explained, /not fulfilled: .*job:main/);
+  assert.match(
+    await explain('a\nThese statements allowed it:'),
+    /:lockholm:a\\nThese statements allowed it:"\n/,
+  );
 });
 
 test("an issuer's clock may be five minutes ahead, and a token is valid for at most a day", async () => {

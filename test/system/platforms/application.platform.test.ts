@@ -140,13 +140,16 @@ function startApplication(env: Record<string, string>) {
   };
 }
 
-/** Stands in for GitHub's issuer, and for the runner's source of tokens. Returns its authority's file. */
+/**
+ * Stands in for GitHub's issuer, and for the runner's source of tokens. Returns its authority's file. The
+ * subject is that of a new repository (GitHub's "OpenID Connect reference", "Immutable subject claims").
+ */
 async function startGitHub(): Promise<string> {
   mkdirSync(at('github'));
   const { publicKey, privateKey } = await generateKeyPair('RS256');
   const issuer = `https://${GITHUB}`;
   const token = (aud: string) =>
-    new SignJWT({ iss: issuer, aud, sub: 'repo:example/shop:ref:refs/heads/main' })
+    new SignJWT({ iss: issuer, aud, sub: 'repo:example@123/shop@456:ref:refs/heads/main' })
       .setProtectedHeader({ alg: 'RS256' })
       .setIssuedAt()
       .setExpirationTime('10m')
