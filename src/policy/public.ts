@@ -8,7 +8,7 @@
  * `vpc-*` is not. Other conditions, such as a demand for TLS, limit nothing, because anybody can meet them.
  */
 import type { Condition, Statement } from './document.ts';
-import { limitsClaim } from './open-trust.ts';
+import { limitsToCustomers } from './open-trust.ts';
 import { ipv4PrefixOf } from './operators.ts';
 import { lowerCase } from './pattern.ts';
 
@@ -26,10 +26,10 @@ export const isPublicStatement = (statement: Statement): boolean =>
  * Whether the statement accepts any token of an OIDC issuer. A SAML provider belongs to one account, but
  * other issuers serve everybody, unless a condition limits a claim.
  */
-const namesAnyToken = ({ principal, conditions }: Statement): boolean =>
-  (principal?.values ?? []).some(
+const namesAnyToken = (statement: Statement): boolean =>
+  (statement.principal?.values ?? []).some(
     ({ kind, name }) => kind === 'Federated' && !name.includes(':saml-provider/'),
-  ) && !conditions.some(limitsClaim);
+  ) && !limitsToCustomers(statement);
 
 /**
  * The operators that require a match. They fail if the key is absent, unlike those with `IfExists` or

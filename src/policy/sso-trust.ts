@@ -3,8 +3,8 @@
  * company's identity provider assume the role, instead of particular people or groups.
  */
 import { StepBudget } from '@lockholm/base/scheduling/step-budget';
+import { namesAddress, namesGroup, type PatternTest, personClaims, requiresMatch } from './claims.ts';
 import type { Statement } from './document.ts';
-import { limitsValues } from './open-trust.ts';
 import { compileWildcards, lowerCase, matches } from './pattern.ts';
 
 export interface SignInClaims {
@@ -15,11 +15,6 @@ export interface SignInClaims {
 }
 
 const ACTION = 'sts:assumerolewithwebidentity';
-/**
- * The token claims that identify a person or a domain. Other claims may be the same for every user, or be
- * chosen by the client, as `nonce` is.
- */
-const IDENTIFYING = ['sub', 'email', 'hd'];
 /**
  * The suffixes of claims that list memberships. Providers add prefixes, as in `cognito:groups` and
  * `realm_access/roles`.
@@ -44,7 +39,7 @@ const allowsToken = (statement: Statement, { provider }: SignInClaims): boolean 
 /** Returns the advice for fixing a statement that admits every user. */
 export const adviceOnOpenSignIn = ({ provider }: SignInClaims): string =>
   `The trust policy would allow everybody at ${provider}. Each statement that allows sts:AssumeRoleWithWebIdentity ` +
-  `needs a condition such as ForAnyValue:StringEquals on ${provider}:groups, or on roles, hd, email or sub.`;
+  `needs a condition such as ForAnyValue:StringEquals on ${provider}:groups, or on roles, hd, email, oid or sub.`;
 
 const coversProvider = ({ principal }: Statement, provider: string): boolean =>
   principal !== undefined &&
@@ -72,18 +67,24 @@ export function peopleLimitsOf({ conditions }: Statement, claims: SignInClaims):
   return conditions.flatMap((condition) => {
     const key = lowerCase(condition.key);
     const claim = key.slice(prefix.length);
-    if (!key.startsWith(prefix) || !isIdentifying(claim, claims.nameClaim) || !limitsValues(condition))
-      return [];
-    const isGroup = MEMBERSHIPS.some((name) => claim.endsWith(name));
+    const test = key.startsWith(prefix) ? findTest(claim, claims.nameClaim) : undefined;
+    if (test === undefined || !requiresMatch(condition, claims.provider, test)) return [];
     return {
       claim,
       values: condition.values,
-      kind: claim === 'hd' ? 'domain' : isGroup ? 'group' : 'person',
+      kind: claim === 'hd' ? 'domain' : isMembership(claim) ? 'group' : 'person',
     };
   });
 }
 
 /** Whether a condition on this claim can tell people apart. */
 export const isIdentifying = (claim: string, nameClaim: string): boolean =>
-  [...IDENTIFYING, lowerCase(nameClaim)].includes(lowerCase(claim)) ||
-  MEMBERSHIPS.some((name) => lowerCase(claim).endsWith(name));
+  findTest(lowerCase(claim), nameClaim) !== undefined;
+
+/** Returns the test for the patterns of a claim in lower case, or undefined if it tells nobody apart. */
+function findTest(claim: string, nameClaim: string): PatternTest | undefined {
+  if (isMembership(claim)) return namesGroup;
+  return personClaims.get(claim) ?? (claim === lowerCase(nameClaim) ? namesAddress : undefined);
+}
+
+const isMembership = (claim: string): boolean => MEMBERSHIPS.some((name) => claim.endsWith(name));

@@ -237,7 +237,10 @@ for (const [index, [pattern, sub = '', expected]] of [
   ['repo:acme*', 'repo:acme-evil/x', 'Possibly'],
   ['google-oauth2|*', 'google-oauth2|666', 'Possibly'],
   ['*@example.com*', 'eve@example.com.evil.test', 'Possibly'],
+  ['pulumi:deploy:*', 'pulumi:deploy:org:evil:project:x', 'Possibly'],
   ['repo:acme/*', 'repo:acme-evil/x', 'No'],
+  ['repo:acme@*/shop@*:*', 'repo:evil@7/shop@8:ref:refs/heads/acme@1/shop@2', 'No'],
+  ['{1de489be-ce6a-42a0-a8c8-eadbf1174ac7}:*', '{759de0c6-eaee-4eaa-b7a6-c507eec759a7}:{1}', 'No'],
   ['*@example.com', 'eve@example.com.evil.test', 'No'],
 ].entries())
   test(`a trust of the subjects ${pattern} gives "${expected}" for anybody`, async () => {

@@ -8,17 +8,13 @@
 import { providerName } from '@lockholm/base/aws/issuers';
 import type { AccountId } from '@lockholm/base/ids';
 import { malformedPolicy } from '@lockholm/platform/auth/directory/errors';
+import { requiresMatch } from '@lockholm/policy/claims';
 import type { Condition, Statement } from '@lockholm/policy/document';
 import { admitsEverybody, adviceOnOpenSignIn } from '@lockholm/policy/sso-trust';
 import type { Iam } from '../dependencies.ts';
 
 const GITHUB = 'token.actions.githubusercontent.com';
 const KEYS = [`${GITHUB}:sub`, `${GITHUB}:job_workflow_ref`];
-/**
- * The condition operators that count as a limit. Every token of GitHub Actions has both claims in `KEYS`, so
- * a set operator such as ForAllValues does not weaken the comparison.
- */
-const COMPARISON = /^(?:For(?:AnyValue|AllValues):)?String(?:Equals|Like|EqualsIgnoreCase)$/;
 
 /** Throws MalformedPolicyDocument if a statement of a new trust policy allows every repository on GitHub. */
 export function requireLimitedTrust({ effect, principal, conditions }: Statement): void {
@@ -32,10 +28,13 @@ export function requireLimitedTrust({ effect, principal, conditions }: Statement
   );
 }
 
-const isLimit = ({ operator, key, values }: Condition): boolean =>
-  COMPARISON.test(operator) &&
-  KEYS.includes(key.toLowerCase()) &&
-  values.every((value) => /[^*?]/.test(value));
+/**
+ * Whether a condition is a limit in AWS's sense, which refuses only a pattern that consists of wildcards. So
+ * `repo:*` is accepted, and the custody report calls the role public.
+ */
+const isLimit = (condition: Condition): boolean =>
+  KEYS.includes(condition.key.toLowerCase()) &&
+  requiresMatch(condition, GITHUB, (pattern) => /[^*?]/.test(pattern));
 
 /**
  * Rejects with MalformedPolicyDocument if a new trust policy allows all users of the server's SSO provider,

@@ -23,7 +23,7 @@ import { decide } from '../../../src/policy/decide.ts';
 import { parsePolicy } from '../../../src/policy/document.ts';
 import { recordedRefusal } from '../../../src/policy/explain.ts';
 import { normalisePolicy } from '../../../src/policy/normalise.ts';
-import { limitsClaim } from '../../../src/policy/open-trust.ts';
+import { limitsToCustomers } from '../../../src/policy/open-trust.ts';
 import { isPublicStatement } from '../../../src/policy/public.ts';
 import { findRule, parseCors } from '../../../src/s3/model/buckets/cors.ts';
 import { notModified } from '../../../src/s3/model/conditions.ts';
@@ -75,7 +75,7 @@ function analyse([text = '']: string[]) {
   const requests = { action: 's3:getobject', resource: 'arn:aws:s3:::b/a', callers: anonymousCallers };
   return [
     normalisePolicy(JSON.parse(text)),
-    document.statements.map((each) => [isPublicStatement(each), each.conditions.map(limitsClaim)]),
+    document.statements.map((each) => [isPublicStatement(each), limitsToCustomers(each)]),
     bounds(requests, subject, { resource: compilePolicy(document, '') }),
   ];
 }

@@ -176,6 +176,16 @@ test('no role admits everybody at the issuer', async () => {
   assert.equal(await idOf('dan'), undefined);
 });
 
+// Microsoft's "ID token claims reference" recommends `oid`, because `sub` differs between applications.
+test("a role can name a user by Entra ID's object ID", async () => {
+  const oid = '00aa00aa-bb11-cc22-dd33-44ee44ee44ee';
+  await createRole('by-object-id', [trustOf({ StringEquals: { [`${NAME}:oid`]: oid } })]);
+  const assume = async (claims: { oid: string }) =>
+    exchange(await tokenOf('olga', { ...claims, groups: [] }), `${ARN}:role/by-object-id`);
+  assert.match(await assume({ oid }), /<SessionToken>/);
+  assert.match(await assume({ oid: oid.replace('00', '11') }), /AccessDenied/);
+});
+
 test('a token lists the roles that admit it, on both ports, and is never logged', async () => {
   const deny = { ...trustOf(inGroup('interns')), Effect: 'Deny' };
   await createRole('readers', [trustOf(inGroup('staff')), deny]);

@@ -320,6 +320,8 @@ test('a new trust policy for GitHub Actions must limit the subject or the workfl
     limited('StringEquals', 'aud', 'a'),
     limited('StringLike', 'sub', ['a', '*']),
     limited('StringNotEquals', 'sub', 'a'),
+    // GitHub documents this claim only for jobs that use a reusable workflow.
+    limited('ForAllValues:StringEquals', 'job_workflow_ref', 'a'),
   ]) {
     assert.equal((await setTrust(good, open)).code, 'MalformedPolicyDocument');
     const role = { RoleName: 'open', AssumeRolePolicyDocument: policyOf(open) };

@@ -11,7 +11,7 @@ import { compileStored } from '@lockholm/platform/auth/permissions';
 import { bounds, type CallerSet, type FixedKeys, OPEN } from '@lockholm/policy/bounds';
 import type { CompiledPolicy, CompiledStatement } from '@lockholm/policy/compile';
 import { compiledSize } from '@lockholm/policy/compiled-size';
-import { limitsClaim } from '@lockholm/policy/open-trust';
+import { limitsToCustomers } from '@lockholm/policy/open-trust';
 import { lowerCase } from '@lockholm/policy/pattern';
 import { type PrincipalMatch, principalName } from '@lockholm/policy/principal';
 import { type AccessStep, type Attempt, isRemoved, type Permit, type RemovedPermits } from './access-path.ts';
@@ -171,7 +171,7 @@ export class Steps {
     const compiled = this.compiledOf(gate);
     const applies = (each: CompiledStatement) =>
       !isRemoved(this.#cuts, resourcePermit(gate, each)) &&
-      !(node.kind === 'stranger' && each.source.conditions.some(limitsClaim));
+      !(node.kind === 'stranger' && limitsToCustomers(each.source));
     const {
       allowed,
       by,
