@@ -210,7 +210,6 @@ test('a key stays in its store, and a restored cluster has its own cost and a wo
   const command = (await page.locator('pre').first().textContent()) ?? '';
   await run(command.replace('FILE', `~/lockholm-secrets/${source}.txt`));
   assert.equal((await restored())?.Hsms?.[0]?.State, 'ACTIVE');
-  await button(page, 'Check again').click();
   // One HSM for one hour. The first cluster has two more.
   await sees(page, '$1.60');
   assert.doesNotMatch(await page.locator('main').innerText(), /for a year/);
