@@ -1,6 +1,6 @@
 /**
- * Installs Lockholm from a git URL with the commands of the installation guide, as an ordinary user on Node
- * 20. It needs npm's registry, and each installation builds the program and the console.
+ * Installs Lockholm from a git URL with the commands of the installation guide, as an ordinary user with
+ * npm 10, 11 and 12. It needs npm's registry, and each installation builds the program and the console.
  */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
@@ -24,9 +24,22 @@ import { endpointOf } from '../../support/server.ts';
 await requirePrograms('bash', 'git', 'tar');
 
 const GUIDE = 'docs/getting-started/installation.md';
-const NODE = '20.20.2';
-/** Node 20 comes with npm 10. Unlike npm 11, it does not link the pinned Node in the clone. */
-const NPM = { old: '10.8.2', current: '11.19.1' };
+
+interface Toolchain {
+  readonly npm: string;
+  readonly node: string;
+}
+
+/** Refuses git URLs by default. */
+const NPM_12: Toolchain = { npm: '12.2.3', node: '24.23.0' };
+const TOOLCHAINS: readonly Toolchain[] = [
+  NPM_12,
+  // This version refuses even a direct dependency under --allow-git=root (npm/cli#9189).
+  { npm: '11.11.0', node: '24.23.0' },
+  // This version has no setting allow-git, and does not link the pinned Node in the clone.
+  { npm: '10.8.2', node: '20.20.2' },
+];
+const packagesOf = ({ npm, node }: Toolchain) => [`node-linux-${process.arch}@${node}`, `npm@${npm}`];
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-git-'));
 after(() => rmSync(work, { recursive: true, force: true }));
@@ -40,7 +53,7 @@ await promisify(execFile)(
     `git -C repository init --quiet
     git -C repository add --all
     git -C repository -c user.name=test -c user.email=test@example.com commit --quiet --message Test
-    for package in node-linux-${process.arch}@${NODE} npm@${NPM.old} npm@${NPM.current}; do
+    for package in ${[...new Set(TOOLCHAINS.flatMap(packagesOf))].join(' ')}; do
       mkdir "$package"
       tar -xzf "$(npm pack --silent "$package")" --strip-components 1 -C "$package"
       for name in npm npx; do
@@ -62,11 +75,12 @@ after(() => scopeRegistry.close());
 const withUrl = (commands: string): string => commands.replaceAll('git+URL', `git+file://${work}/repository`);
 
 /** Creates an empty project, and returns a terminal in it. All terminals share npm's cache. */
-async function openTerminal(npm: string) {
+async function openTerminal(toolchain: Toolchain) {
   const cwd = execFileSync('mktemp', ['-d', '-p', work], { ...user, encoding: 'utf8' }).trim();
   const { NODE_EXTRA_CA_CERTS } = process.env;
+  const programs = packagesOf(toolchain).map((name) => join(work, name, 'bin'));
   const env = {
-    PATH: `${cwd}/global/bin:${work}/node-linux-${process.arch}@${NODE}/bin:${work}/npm@${npm}/bin:/usr/bin:/bin`,
+    PATH: [`${cwd}/global/bin`, ...programs, '/usr/bin', '/bin'].join(':'),
     HOME: cwd,
     ...(NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS }),
     npm_config_registry: execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim(),
@@ -122,9 +136,9 @@ function assertNoRequestForOurNames({ cwd }: Terminal): void {
   );
 }
 
-test('npm installs a git URL into a project', async (t) => {
-  const terminal = await openTerminal(NPM.old);
-  const [install = '', setPath = '', start = ''] = blockWith(GUIDE, '--save-dev git+URL').split('\n');
+async function installInProject(t: TestContext, toolchain: Toolchain): Promise<void> {
+  const terminal = await openTerminal(toolchain);
+  const [install = '', setPath = '', start = ''] = blockWith(GUIDE, 'npm install --save-dev').split('\n');
   await run(terminal, withUrl(install));
   assertNoRequestForOurNames(terminal);
   await serve(t, terminal, `${setPath}\n${start}`);
@@ -134,7 +148,7 @@ test('npm installs a git URL into a project', async (t) => {
     assert.deepEqual(globSync('*', { cwd: inModules() }), ['lockholm']);
     assert.deepEqual(readdirSync(inModules('.bin')), ['lockholm']);
     const versions = await run(terminal, `${setPath}\nnode --version; lockholm --version`);
-    assert.match(versions, new RegExp(`^v${NODE}\nlockholm .*, node ${process.versions.node}\n$`));
+    assert.match(versions, new RegExp(`^v${toolchain.node}\nlockholm .*, node ${process.versions.node}\n$`));
   });
 
   await t.test('the package has the licence notices, and neither sources nor scripts', () => {
@@ -163,19 +177,36 @@ test('npm installs a git URL into a project', async (t) => {
     const script = 'mkdir unbuilt; cp -r node_modules/lockholm/bin unbuilt; unbuilt/bin/lockholm serve';
     assert.match(await run(terminal, script, 1), /without --ignore-scripts/);
   });
-});
 
-test('npx serves from a git URL', async (t) => {
-  const terminal = await openTerminal(NPM.current);
-  await serve(t, terminal, withUrl(blockWith(GUIDE, 'npx --yes git+URL')));
+  if (toolchain !== NPM_12) return;
+  await t.test("a later npm ci needs the guide's line in .npmrc", async () => {
+    const [, line] = /`(allow-git=\w+)` to the project's `.npmrc`/.exec(read(GUIDE)) ?? assert.fail();
+    await run(terminal, 'mkdir colleague; cp package*.json .npmrc colleague');
+    // npm checks the permission before it builds, so another build would show nothing more.
+    const reinstall = 'cd colleague; npm ci --ignore-scripts';
+    assert.match(await run(terminal, reinstall, 1), /EALLOWGIT/);
+    await run(terminal, `echo ${line} >> colleague/.npmrc; ${reinstall}`);
+  });
+}
+
+async function serveWithNpx(t: TestContext, toolchain: Toolchain): Promise<void> {
+  const terminal = await openTerminal(toolchain);
+  await serve(t, terminal, withUrl(blockWith(GUIDE, 'git+URL serve')));
   assertNoRequestForOurNames(terminal);
-});
+}
 
-test('npm installs a git URL as a global command', async (t) => {
-  const terminal = await openTerminal(NPM.current);
-  const [install] = /npm install --global git\+URL/.exec(read(GUIDE)) ?? assert.fail();
+async function installGlobally(t: TestContext, toolchain: Toolchain): Promise<void> {
+  const terminal = await openTerminal(toolchain);
+  const [install] = /npm install --global [^`]*git\+URL/.exec(read(GUIDE)) ?? assert.fail();
   await run(terminal, withUrl(install));
   assertNoRequestForOurNames(terminal);
   assert.deepEqual(readdirSync(join(terminal.cwd, 'global', 'bin')), ['lockholm']);
   await serve(t, terminal, 'lockholm serve');
-});
+}
+
+for (const toolchain of TOOLCHAINS) {
+  const npm = `npm ${toolchain.npm}`;
+  test(`${npm} installs a git URL into a project`, (t) => installInProject(t, toolchain));
+  test(`${npm} serves from a git URL with npx`, (t) => serveWithNpx(t, toolchain));
+  test(`${npm} installs a git URL as a global command`, (t) => installGlobally(t, toolchain));
+}
