@@ -94,6 +94,8 @@ async function openTerminal(toolchain: Toolchain) {
     LOCKHOLM_CONSOLE_LISTEN: await freeAddress(),
   };
   const terminal = { ...user, cwd, env };
+  // npx 10 fails if the folder of global packages does not exist.
+  await run(terminal, 'mkdir -p global/lib');
   await run(terminal, `echo {} > package.json; echo @lockholm:registry=http://${scopeAddress} > .npmrc`);
   return terminal;
 }
