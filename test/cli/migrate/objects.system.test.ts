@@ -7,6 +7,7 @@ import type { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { isIncluded, parseFilters } from '../../../src/cli/commands/migrate/objects/selection.ts';
 import { isAwsService } from '../../../src/migration/source.ts';
+import { readSection } from '../../support/documents.ts';
 import { describeBucket } from '../../support/migration.ts';
 import { folder, newAccount, servers, signIn } from './two-accounts.ts';
 
@@ -156,6 +157,21 @@ test('a prefix and patterns select the objects to copy and to delete, in any Reg
   assert.match((await migrate(2, 's3://old/logs s3://new/other')).text, /keep their full keys/);
   const same = await migrate(2, 's3://new s3://new --source-profile to-200000000003');
   assert.match(same.text, /The source is the destination/);
+});
+
+// At AWS, only ListObjectAnnotations shows the annotations of a version. So to the command, a source with
+// annotations looks like this one.
+test('every summary says that annotations are not copied', async () => {
+  const { from, to, migrate } = await newAccount('200000000005');
+  const Bucket = 'annotated';
+  for (const { s3 } of [from, to]) await s3.createBucket({ Bucket });
+  await from.s3.putObject({ Bucket, Key: 'a', Body: 'a' });
+  // The third run has nothing left to copy, like the last run before the source is retired.
+  for (const flags of [' --dryrun', '', '', ' --json']) {
+    const { text } = await migrate(0, `s3://annotated s3://annotated${flags}`);
+    assert.match(text, /^S3 annotations are not copied/m);
+  }
+  assert.match(readSection('docs/deployment/migrating-from-aws.md', '10. Retire the source'), /annotations/);
 });
 
 test('patterns have the wildcards of the AWS CLI', () => {

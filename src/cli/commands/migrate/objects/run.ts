@@ -14,13 +14,13 @@ import { announcePause } from '../../../terminal/backup-pause.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { problemLines } from '../../../terminal/copy-problems.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
-import { print, printJson } from '../../../terminal/output.ts';
+import { print, printJson, printNotice } from '../../../terminal/output.ts';
 import { recordChange } from '../../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../../terminal/progress.ts';
 import { withSides } from '../sides.ts';
 import type { ObjectOptions } from './options.ts';
 import { isIncluded, type Location, parseFilters } from './selection.ts';
-import { conclusionOf, planLines, resultLine, warningLines } from './text.ts';
+import { ANNOTATIONS_NOTE, conclusionOf, planLines, resultLine, warningLines } from './text.ts';
 
 type Job = Awaited<ReturnType<typeof createSyncJob>>;
 
@@ -62,8 +62,12 @@ async function run(job: Job, options: ObjectOptions): Promise<void> {
   show(heading);
 
   function finish(result: SyncResult, { groups: problems, isIncomplete }: Problems): void {
-    if (json) printJson({ plan, ...result, problems });
-    show([...problemLines(problems), '', conclusionOf(job, plan, result, { dryrun, isIncomplete })]);
+    if (json) {
+      printJson({ plan, ...result, problems });
+      printNotice(ANNOTATIONS_NOTE);
+    }
+    const conclusion = conclusionOf(job, plan, result, { dryrun, isIncomplete });
+    show([...problemLines(problems), '', ANNOTATIONS_NOTE, conclusion]);
     if (isIncomplete) process.exitCode = EXIT_INCOMPLETE;
   }
 

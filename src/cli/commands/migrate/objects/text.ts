@@ -60,6 +60,10 @@ export const warningLines = ({ risks, deletions }: Survey): readonly string[] =>
 export const resultLine = ({ copied, deleted, updated }: SyncResult): string =>
   `Copied ${totalsText(copied)}. Updated: ${updated}. Deleted: ${deleted}.`;
 
+/** Every run shows this note, because finding annotations would cost another request for each version. */
+export const ANNOTATIONS_NOTE =
+  'S3 annotations are not copied, and were not looked for. If objects have any, save them before you retire the source.';
+
 export function conclusionOf(
   { destinationBucket }: Buckets,
   { objects }: Survey,
