@@ -7,7 +7,13 @@ import { EncryptCommand, GetKeyPolicyCommand, PutKeyPolicyCommand } from '@aws-s
 import { s3Caller } from '../../s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { lockholmFunction, readSection, runShell, sectionBlocks } from '../../support/documents.ts';
+import {
+  blockWith,
+  lockholmFunction,
+  readSection,
+  runShell,
+  sectionBlocks,
+} from '../../support/documents.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
@@ -99,10 +105,23 @@ test('a second server runs the printed aws commands, each group in a new shell',
   succeeded(await s3('PUT', '/data'));
   succeeded(await s3('PUT', '/data/a', { headers, body: 'a' }));
 
-  const rotated = await atHome('xks rotate aws --file new.xks.json');
-  await atProvider(rotated);
+  // AWS's hosts switch to a new credential only after some time (XKS Proxy API specification, "SigV4
+  // credentials rotation"). Until the provider is updated, it stands for a host that has not switched.
+  const [rotate = '', list = '', revoke = ''] = blockWith(PAGE, 'xks rotate')
+    .split(/\n?lockholm /)
+    .slice(1);
+  const rotated = await atHome(rotate);
+  const [oldId = ''] = /XKSA\w+/.exec(rotated) ?? [];
+  const lastUseOfOld = async () =>
+    new RegExp(`${oldId}, last used (\\S+)`).exec(await atHome(list))?.[1] ?? assert.fail(list);
+  const beforeCall = await lastUseOfOld();
   succeeded(await s3('GET', '/data/a'));
-  const revoked = await atHome(`xks revoke aws ${/XKSA\w+/.exec(rotated)?.[0]}`);
+  assert.notEqual(await lastUseOfOld(), beforeCall);
+  await atProvider(rotated);
+  const afterSwitch = await lastUseOfOld();
+  succeeded(await s3('GET', '/data/a'));
+  assert.equal(await lastUseOfOld(), afterSwitch);
+  const revoked = await atHome(revoke.replace('"$OLD_ID"', oldId));
   succeeded(await s3('GET', '/data/a'));
 
   const [, last] = /still accepts (\w+)\./.exec(revoked) ?? [];
