@@ -1,6 +1,7 @@
 /**
  * A colleague signs in at Keycloak, which has the settings of docs/identity/single-sign-on.md and a private
- * CA. She uses her profile with the SDK and Terraform, is disabled, and is refused.
+ * CA. She uses her profile with the SDK and Terraform, is disabled, and is refused. Another colleague
+ * comes from an upstream identity provider, for which Keycloak is the broker.
  */
 // Subjects: src/cli/commands/login src/server/api-process/sign-in/ src/iam/sts/
 import assert from 'node:assert/strict';
@@ -33,6 +34,31 @@ const url = `https://localhost:${port}`;
 const folder = await temporaryFolder();
 const tls = await createProviderTls(join(folder.path, 'ca'));
 
+const person = (name: string) => ({
+  username: name,
+  enabled: true,
+  firstName: name,
+  lastName: name,
+  email: `${name}@example.com`,
+  emailVerified: name !== 'ben',
+});
+const password = { credentials: [{ type: 'password', value: 'password' }] };
+const administrator = { groups: ['admins'], realmRoles: ['default-roles-acme'] };
+
+const upstreamUrl = `${keycloakUrl}/realms/upstream/protocol/openid-connect`;
+const upstreamRealm = {
+  realm: 'upstream',
+  enabled: true,
+  clients: [
+    {
+      clientId: 'broker',
+      secret: 'secret',
+      redirectUris: [`${keycloakUrl}/realms/acme/broker/upstream/endpoint`],
+    },
+  ],
+  users: [{ id: 'upstream-cleo', ...person('cleo'), ...password }],
+};
+
 const realm = {
   realm: 'acme',
   enabled: true,
@@ -56,31 +82,43 @@ const realm = {
       ],
     },
   ],
-  users: ['ana', 'ben'].map((name) => ({
-    id: name,
-    username: name,
-    enabled: true,
-    firstName: name,
-    lastName: name,
-    email: `${name}@example.com`,
-    emailVerified: name === 'ana',
-    groups: ['admins'],
-    realmRoles: ['default-roles-acme'],
-    credentials: [{ type: 'password', value: 'password' }],
-  })),
+  identityProviders: [
+    {
+      alias: 'upstream',
+      providerId: 'oidc',
+      config: {
+        clientId: 'broker',
+        clientSecret: 'secret',
+        clientAuthMethod: 'client_secret_post',
+        authorizationUrl: `${upstreamUrl}/auth`,
+        tokenUrl: `${upstreamUrl}/token`,
+        prompt: 'login',
+      },
+    },
+  ],
+  users: [
+    ...['ana', 'ben'].map((name) => ({ id: name, ...person(name), ...administrator, ...password })),
+    {
+      id: 'cleo',
+      ...person('cleo'),
+      ...administrator,
+      federatedIdentities: [{ identityProvider: 'upstream', userId: 'upstream-cleo', userName: 'cleo' }],
+    },
+  ],
 };
 
 /** Resolves with a function that stops it. */
 async function startKeycloak(home: string): Promise<() => Promise<unknown>> {
   mkdirSync(join(home, 'data/import'), { recursive: true });
   execFileSync('tar', ['xzf', keycloakArchive, '--strip-components=1'], { cwd: home });
-  writeFileSync(join(home, 'data/import/acme-realm.json'), JSON.stringify(realm));
+  for (const each of [realm, upstreamRealm])
+    writeFileSync(join(home, `data/import/${each.realm}-realm.json`), JSON.stringify(each));
   writeFileSync(join(home, 'cert.pem'), tls.cert);
   writeFileSync(join(home, 'key.pem'), tls.key);
   const flags = [
     ...['--import-realm', '--db=dev-mem', '--http-host=127.0.0.1', '--http-enabled=false'],
     ...[`--https-port=${keycloakPort}`, `--https-certificate-file=${home}/cert.pem`],
-    `--https-certificate-key-file=${home}/key.pem`,
+    ...[`--https-certificate-key-file=${home}/key.pem`, `--truststore-paths=${tls.caFile}`],
   ];
   const child = spawn(join(home, 'bin/kc.sh'), ['start-dev', ...flags], {
     env: {
@@ -102,11 +140,12 @@ async function startKeycloak(home: string): Promise<() => Promise<unknown>> {
     });
     exited.then(() => reject(new Error(`Keycloak has ended:\n${output}`)), reject);
   });
-  // It may listen before it has imported the realm.
+  // It may listen before it has imported the realms.
   const send = createFetch({ ...DIRECT, ca: readFileSync(tls.caFile, 'utf8') });
-  await waitFor('Keycloak to start', async () => (await send(`${keycloakUrl}/realms/acme`)).ok, {
-    timeoutMs: 900_000,
-  });
+  for (const name of ['acme', 'upstream'])
+    await waitFor('Keycloak to start', async () => (await send(`${keycloakUrl}/realms/${name}`)).ok, {
+      timeoutMs: 900_000,
+    });
   return () => (child.kill() ? exited : Promise.resolve());
 }
 
@@ -126,7 +165,8 @@ after(async () => {
 
 const line = [...loginLineIn(server.summary), '--yes'];
 const ana = createColleague(join(folder.path, 'ana'), browser);
-const credentials = () => ana.run(`login ${url} --credentials 000000000000/administrators`);
+const credentials = (colleague = ana) =>
+  colleague.run(`login ${url} --credentials 000000000000/administrators`);
 
 async function enterPassword(page: Page, name: string): Promise<void> {
   await page.locator('#username').fill(name);
@@ -195,19 +235,44 @@ test('the SDK for JavaScript and Terraform work with her profile', async () => {
   await outputOf(runShell(terraform, { cwd: ana.home, env }));
 });
 
-test('once she is disabled at Keycloak, she is refused', async () => {
+async function disable(realmName: string, id: string): Promise<void> {
   const send = createFetch({ ...DIRECT, ca: readFileSync(tls.caFile, 'utf8') });
   const form = { grant_type: 'password', client_id: 'admin-cli', username: 'admin', password: 'admin' };
   const tokenUrl = `${keycloakUrl}/realms/master/protocol/openid-connect/token`;
   const response = await send(tokenUrl, { method: 'POST', body: new URLSearchParams(form) });
   const { access_token: token } = JSON.parse(await response.text());
-  const disabled = await send(`${keycloakUrl}/admin/realms/acme/users/ana`, {
+  const disabled = await send(`${keycloakUrl}/admin/realms/${realmName}/users/${id}`, {
     method: 'PUT',
     headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
     body: JSON.stringify({ enabled: false }),
   });
   assert.equal(disabled.status, 204);
+}
+
+test('once she is disabled at Keycloak, she is refused', async () => {
+  await disable('acme', 'ana');
   await outputOf(credentials());
   ana.ageSessions();
   assert.match(await outputOf(credentials(), 1), /has ended your login/);
+});
+
+test('a person who is disabled only upstream can renew, until she is disabled in Keycloak too', async () => {
+  const cleo = createColleague(join(folder.path, 'cleo'), browser);
+  const signInUpstream = async (page: Page) => {
+    await page.locator('#social-upstream').click();
+    await page.waitForURL(`${upstreamUrl}/auth*`);
+    await signInAs('cleo')(page);
+  };
+  await outputOf(cleo.login([...line, '--port', `${redirectPort}`], signInUpstream));
+  const renew = (expected?: number) => {
+    cleo.ageSessions();
+    return outputOf(credentials(cleo), expected);
+  };
+  const before = JSON.parse(await renew());
+
+  await disable('upstream', 'upstream-cleo');
+  assert.notEqual(JSON.parse(await renew()).AccessKeyId, before.AccessKeyId);
+
+  await disable('acme', 'cleo');
+  assert.match(await renew(1), /has ended your login/);
 });
