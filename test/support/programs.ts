@@ -68,6 +68,10 @@ const sources = {
   bun: { command: 'install micromamba, then npm run test:system', conda: 'bun=1.3.11' },
   cc: { command: 'apt-get install gcc libc6-dev' },
   'dbus-daemon': { command: 'apt-get install dbus-daemon' },
+  certbot: {
+    command: 'apt-get install certbot python3-certbot-dns-rfc2136',
+    file: '/usr/share/doc/python3-certbot-dns-rfc2136',
+  },
   certutil: { command: 'apt-get install libnss3-tools' },
   chromium: { command: 'apt-get install chromium' },
   'cni-plugins': { command: 'apt-get install containernetworking-plugins', file: '/usr/lib/cni/bridge' },
@@ -104,6 +108,7 @@ const sources = {
     maven: 'org.keycloak:keycloak-quarkus-dist:26.7.3:tar.gz',
     file: keycloakArchive,
   },
+  knotd: { command: 'apt-get install knot', file: '/usr/sbin/knotd' },
   'kube-apiserver': {
     command: 'install micromamba, then npm run test:platforms',
     conda: 'kubernetes-server=1.34',
@@ -128,6 +133,7 @@ const sources = {
   nsenter: { command: 'apt-get install util-linux' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
   patroni: { command: 'apt-get install patroni etcd-server python3-etcd', file: '/usr/bin/patroni' },
+  pebble: { command: 'apt-get install pebble' },
   pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
   /**
    * Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them

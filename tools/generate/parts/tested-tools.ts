@@ -91,6 +91,12 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/system/platforms/containers.platform.test.ts',
   },
   {
+    name: 'certbot, Pebble',
+    version: '2.1 and 2.4, of Debian 12',
+    ran: "issuing and renewing the server's certificate",
+    test: 'test/system/platforms/certbot.platform.test.ts',
+  },
+  {
     name: 'HAProxy, Patroni, PostgreSQL',
     version: '2.6, 3.0 and 15, of Debian 12',
     ran: 'failover of the database',
