@@ -59,6 +59,7 @@ const LONG_FILES = [
   'test/recovery/connection-keys.system.test.ts',
   'test/seal-rotation/saving.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
+  'test/system/docs/go-client.system.test.ts',
   'test/system/docs/hsm.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
