@@ -87,12 +87,14 @@ export function UserKeys({ clusterId }: ClusterProps) {
   const [{ user, label }, change] = useDraft({ user: 'alice', label: 'archive' });
   const hsm = (words: string) => `lockholm hsm ${words} --cluster-id ${quote(clusterId)}`;
   const key = (words: string) => hsm(`key ${words} --user ${quote(user)}`);
+  // A label may have characters that an alias may not.
+  const alias = label.replaceAll(/[^\w/-]/gu, '-');
   const commands = {
     'Create the crypto user': hsm(`user create --username ${quote(user)} --role crypto-user`),
     'Create a key that may be exported': key(`generate-symmetric aes --label ${quote(label)} --extractable`),
     "List the user's keys": key('list'),
     'Export the key to KMS': key(
-      `export-to-kms ${quote(fullAlias(label))} --filter ${quote(`attr.label=${label}`)} --region ${quote(region)}`,
+      `export-to-kms ${quote(fullAlias(alias))} --filter ${quote(`attr.label=${label}`)} --region ${quote(region)}`,
     ),
   };
   return (
