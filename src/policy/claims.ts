@@ -52,7 +52,7 @@ const PUBLIC_DOMAINS = [
 
 /** Whether a pattern is a literal, or matches only addresses in one organization's domain. */
 export const namesAddress: PatternTest = (pattern) => {
-  const domain = /^[\w.+*?-]*@([\w.-]+\.[a-z]+)$/.exec(lowerCase(pattern))?.[1];
+  const domain = /^[\w.+*?-]*@([\w.-]+\.(?:[a-z]+|xn--[\w-]+))$/.exec(lowerCase(pattern))?.[1];
   return isLiteral(pattern) || (domain !== undefined && !PUBLIC_DOMAINS.some((each) => each.test(domain)));
 };
 
@@ -66,14 +66,14 @@ export const namesGroup: PatternTest = (pattern) => namesPath(pattern) || namesA
  * value. So even a literal such as `environment:production` need not name an owner.
  */
 export const namesGitHubOwner: PatternTest = (pattern) =>
-  /^(?:\w+:[^:]*:)*?(?:repo:[\w.-]+[/@]|(?:repository_(?:id|owner|owner_id)|enterprise_id):[\w.-]+[:@])/.test(
+  /^(?:\w+:[^:]*:)*?(?:repo(?:sitory)?:[\w.-]+[/@]|(?:repository_(?:id|owner|owner_id)|enterprise_id):[\w.-]+[:@])/.test(
     isLiteral(pattern) ? `${pattern}:` : literalBeginning(pattern),
   );
 
 /** The beginnings of other issuers' subjects, up to the end of the owner's name. */
 const OWNER_PREFIXES = [
   // GitLab, "OpenID Connect (OIDC) Authentication Using ID Tokens"
-  /^project_path:[\w.-]+\//,
+  /^(?:job_|source_)?project_(?:path:[\w.-]+\/|id:\d+:)/,
   // Bitbucket, "Deploy on AWS using Bitbucket Pipelines OpenID Connect": `{REPOSITORY_UUID}:...`
   /^\{[\w-]+\}/,
   // HCP Terraform and Buildkite, Vercel, and Spacelift

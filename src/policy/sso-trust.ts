@@ -3,7 +3,14 @@
  * company's identity provider assume the role, instead of particular people or groups.
  */
 import { StepBudget } from '@lockholm/base/scheduling/step-budget';
-import { namesAddress, namesGroup, type PatternTest, personClaims, requiresMatch } from './claims.ts';
+import {
+  namesAddress,
+  namesGroup,
+  namesPath,
+  type PatternTest,
+  personClaims,
+  requiresMatch,
+} from './claims.ts';
 import type { Statement } from './document.ts';
 import { compileWildcards, lowerCase, matches } from './pattern.ts';
 
@@ -84,7 +91,11 @@ export const isIdentifying = (claim: string, nameClaim: string): boolean =>
 /** Returns the test for the patterns of a claim in lower case, or undefined if it tells nobody apart. */
 function findTest(claim: string, nameClaim: string): PatternTest | undefined {
   if (isMembership(claim)) return namesGroup;
-  return personClaims.get(claim) ?? (claim === lowerCase(nameClaim) ? namesAddress : undefined);
+  const test = personClaims.get(claim) ?? (claim === lowerCase(nameClaim) ? namesAddress : undefined);
+  return test && ((pattern) => test(pattern) || namesPartOfCompany(pattern));
 }
+
+/** The company's own provider may use any form, such as Keycloak's `f:FEDERATION:*` or a domain like `*@corp`. */
+const namesPartOfCompany: PatternTest = (pattern) => namesPath(pattern) || /^\*@[\w-]+$/.test(pattern);
 
 const isMembership = (claim: string): boolean => MEMBERSHIPS.some((name) => claim.endsWith(name));

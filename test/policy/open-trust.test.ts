@@ -46,6 +46,7 @@ const patterns: readonly (readonly [issuer: string, claim: string, closed: strin
       'repo:acme@123/*',
       'repo:acme@123/shop@456:ref:refs/heads/main',
       'repo:acme/*',
+      'repository:acme/shop',
       'repository_owner:acme',
       'repository_owner_id:123:*',
       'environment:production:repository_owner:acme',
@@ -74,7 +75,12 @@ const patterns: readonly (readonly [issuer: string, claim: string, closed: strin
   [GITHUB, 'enterprise_id', ['123'], ['*']],
   [GITHUB, 'aud', [], ['https://github.com/acme']],
   [GITHUB, 'environment', [], ['production']],
-  ['gitlab.com', 'sub', ['project_path:acme/*'], ['project_path:acme*', '*@example.com']],
+  [
+    'gitlab.com',
+    'sub',
+    ['project_path:acme/*', 'project_id:123:*'],
+    ['project_path:acme*', 'project_id:123*', '*@example.com'],
+  ],
   ['gitlab.com', 'project_id', ['20'], ['2?']],
   [BITBUCKET, 'sub', [`{${UUID}}:*`, `{${UUID}}*`], ['{*', '{1de4*', `*:{${UUID}}:*`]],
   [BITBUCKET, 'aud', [], [`ari:cloud:bitbucket::workspace/${UUID}`]],
@@ -102,7 +108,7 @@ const patterns: readonly (readonly [issuer: string, claim: string, closed: strin
   [
     OWN,
     'email',
-    ['alice@gmail.com', '*@example.com', 'ci-*@example.com'],
+    ['alice@gmail.com', '*@example.com', 'ci-*@example.com', '*@acme.xn--p1ai'],
     ['alice@*', 'alice@example.*', '*example.com', 'alice/*', '*@GMail.com', '*@appspot.gserviceaccount.com'],
   ],
   [OWN, 'groups', ['admins', 'acme/*'], ['acme*', 'Everyone']],
@@ -141,6 +147,9 @@ test('a tag that is named like a claim is not a limit', () => {
 test('single sign-on needs a condition that tells users apart', () => {
   for (const [expected, operator, claim, value] of [
     [false, 'StringEquals', 'oid', UUID],
+    [false, 'StringLike', 'sub', 'f:3f2a-77:*'],
+    [false, 'StringLike', 'email', '*@corp'],
+    [false, 'StringLike', 'preferred_username', 'ops/*'],
     [false, 'ForAllValues:StringEquals', 'sub', 'alice'],
     [false, 'StringLike', 'preferred_username', '*@example.com'],
     [false, 'ForAnyValue:StringLike', 'custom:groups', 'acme/*'],
