@@ -14,7 +14,7 @@ const CONNECTIONS = 8;
 /** The server saves what it derives from the log once a minute. */
 const SAVE_WAIT_MS = 61_000;
 
-export const oldServer = (storage: Storage) =>
+const oldServer = (storage: Storage) =>
   perSize(async (stage, events) => {
     const server = await deploy(stage.closing, stage.program, storage);
     const { target, command, config } = server;

@@ -113,3 +113,10 @@ test('former jurisdictions count once towards an account’s limit', async () =>
   await assert.rejects(put('NL'), /20 jurisdictions, including former ones/);
   await put('DE');
 });
+
+test('a list can be removed for a company, but not for a member who would take its group’s list', async () => {
+  await declareSetUp({ role: ['bob=staff', 'Vault Inc=backup-provider'] });
+  await declareSetUp({ jurisdiction: ['bob=US', 'Vault Inc=US'] });
+  await assert.rejects(declareSetUp({ jurisdiction: ['bob=unknown'] }), /jurisdictions of its group/);
+  await declareSetUp({ jurisdiction: ['Vault Inc=unknown'] });
+});

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { waitFor } from './polling.ts';
 
-export interface Beat {
+interface Beat {
   readonly isUp: boolean;
   /** The kinds of problem in a failure. */
   readonly kinds: readonly string[];

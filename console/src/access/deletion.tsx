@@ -93,7 +93,13 @@ function DeleteEntity({ kind, id, onClose }: EntityProps & DialogProps) {
   async function onSubmit(): Promise<void> {
     if (steps === undefined) return;
     await sessions.requireListed();
-    await runSteps(steps, ({ description }) => setDone((before) => [...before, description]));
+    await runSteps(steps, ({ description }) => setDone((before) => [...before, description])).catch(
+      (error: unknown) => {
+        // The user may be gone although the answer is lost, and the offer then disappears.
+        if (sessions.notRevoked) warn(sessions.notRevoked);
+        throw error;
+      },
+    );
     // Sessions are revoked after the deletion, when the user can no longer begin new ones.
     const remaining = await sessions.revokeChosen();
     if (remaining) warn(`The ${noun} was deleted. ${remaining}`);

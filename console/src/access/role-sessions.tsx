@@ -81,6 +81,11 @@ async function revoke(role: string): Promise<void> {
   await iam.call('PutRolePolicy', revocation(role, new Date(await serverTime()).toISOString()));
 }
 
+const describeRemaining = (roles: readonly string[]): string =>
+  roles.length === 0
+    ? ''
+    : `Sessions of these roles may still work: ${roles.join(', ')}. To revoke them, see ${GUIDE}.`;
+
 /** Offers to revoke the role sessions of a user. Without a `UserName`, it offers nothing. */
 export function useRoleSessions(UserName: string | undefined) {
   const { account, arn } = useIdentity();
@@ -109,9 +114,7 @@ export function useRoleSessions(UserName: string | undefined) {
     const left = roles.filter((role) => !chosen.includes(role));
     for (const role of chosen)
       await revoke(role).catch(({ message }: Error) => left.push(`${role} (${message})`));
-    return left.length === 0
-      ? ''
-      : `Sessions of these roles may still work: ${left.join(', ')}. To revoke them, see ${GUIDE}.`;
+    return describeRemaining(left);
   }
 
   const offer = (
@@ -153,6 +156,7 @@ export function useRoleSessions(UserName: string | undefined) {
     offer,
     isLoading: query.isFetching,
     commands: chosen.map(revokeCommand),
+    notRevoked: describeRemaining(chosen),
     requireListed,
     revokeChosen,
   };

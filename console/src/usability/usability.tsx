@@ -29,7 +29,7 @@ export function CheckAgainButton() {
   );
 }
 
-export const Advice = ({ advice, command }: Pick<Problem, 'advice' | 'command'>) => (
+const Advice = ({ advice, command }: Pick<Problem, 'advice' | 'command'>) => (
   <SpaceBetween size="xs">
     <div>
       <Prose>{advice}</Prose>

@@ -36,7 +36,7 @@ export async function applyPlan(
 ): Promise<Pick<TargetLog, 'losses' | 'lostBefore'>> {
   const events = new Map<string, EncodedEvent>();
   const log = new TargetLog(files);
-  async function apply(planned: RestorePlan['snapshot']): Promise<void> {
+  async function apply(planned: RestorePlan['changes'][number]): Promise<void> {
     const archive = await openArchive<RecoveryPoint>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {

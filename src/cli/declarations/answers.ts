@@ -270,7 +270,21 @@ const underJurisdictions = (names: readonly string[], answer: string): Replaceme
  */
 const jurisdiction: Topic = (answer, { known, facts }) => {
   const [given, jurisdictions] = answer.includes('=') ? pairOf(answer, 'NAME=COUNTRY') : [OPERATOR, answer];
-  return underJurisdictions([known.party(given, facts)], jurisdictions);
+  const name = known.party(given, facts);
+  // A member without a list has that of its group, so `unknown` would understate who can compel it.
+  const isOwnGroup = facts.some(
+    (each) => each.fact === 'party' && each.party === name && each.owner === name,
+  );
+  if (
+    jurisdictions === UNKNOWN_JURISDICTION &&
+    name !== OPERATOR &&
+    !isOwnGroup &&
+    !known.isTenant(given, facts)
+  )
+    throw usage(
+      `Without a list, ${given} would be under the jurisdictions of its group. Name every country that may apply.`,
+    );
+  return underJurisdictions([name], jurisdictions);
 };
 
 /** The roles on the data owner's side. */

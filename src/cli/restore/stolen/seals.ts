@@ -31,7 +31,7 @@ const describeSealFile = (path: string): SealState =>
  * Returns a seal's generation, which increases with each rotation, or undefined if the file is not a valid
  * seal.
  */
-export function findGeneration(path: string): number | undefined {
+function findGeneration(path: string): number | undefined {
   try {
     return describeSealFile(path).Generation;
   } catch (error) {

@@ -7,7 +7,7 @@ import type { Log } from '@lockholm/base/wire/process-log';
 import type { ExternalStoreRecord } from '../../model/external-key-store.ts';
 import { type FailureKind, failureKinds, ProxyFailure } from './failures.ts';
 
-/** A store whose latest call failed counts as failing for this long. */
+/** A store or a key whose latest call failed counts as failing for this long. */
 const FAILING_MS = 15 * 60_000;
 const LOG_INTERVAL_MS = 60_000;
 
@@ -22,7 +22,7 @@ export class ProxyOutcomes {
   /** The failure and its time, by the id of each store whose latest call failed. */
   readonly #failed = new Map<string, { readonly time: number; readonly message: string }>();
   /** The proxy's reason, by the ARN of each key whose external key was disabled or missing at its latest use. */
-  readonly #refused = new Map<string, string>();
+  readonly #refused = new Map<string, { readonly time: number; readonly message: string }>();
   /** The time of the latest line in the log, by account. */
   readonly #logged = new Map<string, number>();
 
@@ -40,9 +40,10 @@ export class ProxyOutcomes {
     return failure && this.#clock.now() - failure.time < FAILING_MS ? failure.message : undefined;
   }
 
-  /** Returns the message that the caller got, if the key's external key was unusable at its latest use. */
+  /** Returns the message that the caller got, if the key's external key was unusable at a recent use. */
   latestRefusal(keyArn: string): string | undefined {
-    return this.#refused.get(keyArn);
+    const refusal = this.#refused.get(keyArn);
+    return refusal && this.#clock.now() - refusal.time < FAILING_MS ? refusal.message : undefined;
   }
 
   /** Counts the outcome of `work`, and returns its result or rethrows its error. */
@@ -72,7 +73,7 @@ export class ProxyOutcomes {
       const { isRefusal, kind, publicMessage: message } = error;
       if (!isRefusal) this.#failed.set(store.id, { time: this.#clock.now(), message });
       if (keyArn !== undefined && (kind === 'key-disabled' || kind === 'key-not-found'))
-        this.#refused.set(keyArn, message);
+        this.#refused.set(keyArn, { time: this.#clock.now(), message });
       throw error;
     }
   }

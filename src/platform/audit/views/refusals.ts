@@ -86,7 +86,7 @@ async function findRefusal(calls: AsyncIterable<ParsedEvent>, id: string): Promi
 }
 
 /** Whether an event is a refusal whose reason the event's account may see. */
-export function isVisibleRefusal({ envelope, body }: ParsedEvent): boolean {
+function isVisibleRefusal({ envelope, body }: ParsedEvent): boolean {
   const decision = body?.decision;
   if (decision === undefined || !('missing' in decision)) return false;
   return !isOwnerCopy(envelope) && mayKnow(envelope.account, decision);

@@ -36,12 +36,6 @@ export function readUnverifiedBatches(path: string) {
   return reads.batches(reads.batchIds()).batches;
 }
 
-/** Returns one row as it is stored, without checking its MAC. No server may be using the database. */
-export function readUnverifiedRow(path: string, table: TableName, id: string): Row | undefined {
-  using db = openKnown(path, false);
-  return new Reads(db).get(table, id);
-}
-
 /** Returns a table's rows as they are stored, without checking their MACs. A server may be using them. */
 export function readUnverifiedTable(path: string, table: TableName): readonly Row[] {
   using db = openKnown(path, true);
