@@ -48,8 +48,8 @@ async function backUpLog(t: TestContext) {
 
 async function imported(t: TestContext, frames: readonly LogFrame[], first = 0) {
   const { store, blocks } = await recordingStore(t);
-  await importLog({ store, authenticator }, { name: NODE, first, frames: ReadableStream.from(frames) });
-  await store.close();
+  const log = { name: NODE, first, frames: ReadableStream.from(frames) };
+  await importLog({ store, authenticator }, log).finally(() => store.close());
   return blocks;
 }
 

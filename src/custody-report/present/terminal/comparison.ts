@@ -33,8 +33,7 @@ const LEGEND = '"Can obtain" is permanent. "Can use" lets them read the data unt
 const CONDITIONS =
   'This assumes that only your account may use the key, that you have the only other copy of an imported key, that your machines stand on your own premises, and that the secrets of your HSMs are on neither machine.';
 
-const DETAILS_HINT =
-  'For each option’s name in commands, AWS’s prices and further assumptions, add --details.';
+const DETAILS_HINT = 'Add --details for names, prices and assumptions.';
 
 export function formatComparison(
   found: CompareEncryptionResponse,
@@ -60,9 +59,8 @@ export function formatComparison(
     ],
     [
       ...wrap(Conclusion),
-      ...wrap([...assumptions, TABLE_CONDITIONS].join(' ')),
+      ...wrap([...assumptions, TABLE_CONDITIONS, ...(withDetails ? [] : [DETAILS_HINT])].join(' ')),
       ...nextStep(found, client),
-      ...(withDetails ? [] : wrap(DETAILS_HINT)),
     ],
     ...(withDetails ? detailBlocks(found, width, client) : []),
   ];
