@@ -147,12 +147,11 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
 test('the repository continues, and each recovery point opens with the seal of its time', async () => {
   await site.saved();
   assert.equal((await site.status()).Problem, undefined);
-  // The snapshot of the new seal names the log files of the old one, and adds only later entries.
-  const firsts = readdirSync(path('repo/files'), { recursive: true, encoding: 'utf8' }).flatMap(
-    (name) => /journal\+(\d+)-/.exec(name)?.[1] ?? [],
+  // The snapshot of the new seal writes the log again, under its own key.
+  const keysOfFirstFile = readdirSync(path('repo/files'), { recursive: true, encoding: 'utf8' }).flatMap(
+    (name) => /journal\+0{12}-\d+-\w{64}-(\w{12})/.exec(name)?.[1] ?? [],
   );
-  assert.ok(firsts.length > 1);
-  assert.deepEqual(firsts, [...new Set(firsts)]);
+  assert.equal(new Set(keysOfFirstFile).size, 2);
   for (const [name, at, seal, other] of [
     ['earlier', before, 'seal.generation-1', 'seal'],
     ['later', undefined, 'seal', 'seal.generation-1'],
