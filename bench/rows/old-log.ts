@@ -1,8 +1,8 @@
 /** Work on the backup of a server whose audit log is long, and which has almost no other data. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { startProcess, type TestServer } from '../../test/support/server.ts';
 import { runToEnd } from '../harness/child.ts';
 import { deploy, type Storage } from '../harness/deployment.ts';
-import { serve } from '../harness/lockholm.ts';
 import { ask, kmsMessage, makeKey, queryPages, s3Message, wireRequest } from '../harness/requests.ts';
 import { sendAll } from '../load/send.ts';
 import { on, perSize, type Row, type SetUp } from '../table/row.ts';
@@ -42,16 +42,16 @@ const restoreAndStart = (fixture: OldServer): SetUp =>
     const restore = commandWithOutput((data) =>
       command('backup', 'restore', repository, '--data', data, ...seal),
     );
-    let started: AsyncDisposableStack | undefined;
-    const stop = async () => void (await started?.disposeAsync());
+    let server: TestServer | undefined;
+    const stop = async () => void (await server?.stop());
+    stage.closing.defer(stop);
     return {
       pids: [],
       prepare: () => stop().then(restore.prepare),
       async run(meter) {
         await restore.run(meter);
-        started = new AsyncDisposableStack();
-        const { pids } = await serve(started, stage.program, { data: restore.output, args: seal });
-        for (const pid of pids) meter.include(pid);
+        server = await startProcess({ program: stage.program, data: restore.output, args: seal });
+        meter.include(server.pid);
       },
       finish: stop,
     };
