@@ -115,7 +115,7 @@ test('a database is restored, and one that was put back is in recovery mode unti
     '--data',
     join(cwd, 'back'),
   ]);
-  assert.match(back.stdout, /lockholm serve --data \S+ --store '' --backup/, back.stderr);
+  assert.match(back.stdout, /lockholm serve --data \S+ --store '' --seal \S+ --backup/, back.stderr);
 });
 
 test('a newer node waits for the upgrade, after which older nodes answer 503 and exit', async (t) => {
