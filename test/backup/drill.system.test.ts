@@ -69,7 +69,7 @@ test('a drill beside a server with custodians decrypts everything it can, and pr
     seal: path('recovery'),
     unproved: 1,
   });
-  const doctor = await lockholm(['doctor', '--data', data, '--backup', path('repo')]);
+  const doctor = await lockholm(['doctor', '--data', data], { env: { LOCKHOLM_BACKUP: path('repo') } });
   assert.match(doctor.stdout, /drill: Expect a restore to take up to \d+ minutes?, as the last drill did/);
   assert.deepEqual(copiesIn(data), []);
 });

@@ -73,7 +73,7 @@ test('the first steps work with the stock aws command, across a kill -9', async 
 
 test('the inspection commands show what happened', async () => {
   const output = await run(inspection);
-  for (const expected of ['RotateKeyOnDemand', 'Decrypt', address])
+  for (const expected of ['RotateKeyOnDemand', 'Decrypt', 'NO REPOSITORY', 'free of'])
     assert.ok(output.includes(expected), output);
 });
 
