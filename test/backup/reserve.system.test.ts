@@ -81,7 +81,7 @@ test('if a bucket refuses content, its reserve is freed, and the last complete r
   assert.ok(objects.has('probe/reserve'));
   refuse('files/');
   await dump();
-  assert.deepEqual([objects.has('probe/reserve'), writer.shortfall.current?.bytes], [false, { dumps: 9 }]);
+  assert.deepEqual([objects.has('probe/reserve'), writer.shortfall.current?.bytes], [false, { unknown: 9 }]);
   assert.match((await verifyRepository(bucket)).losses.join(), /05 is incomplete/);
   await assert.rejects(prune(false), /--allow-incomplete/);
   assert.equal(copies(), 1);
@@ -119,7 +119,7 @@ test('content catches up automatically once what fills the repository is past th
   await dump();
   state.time = 6 * DAY_MS;
   await maintain();
-  assert.deepEqual([copies(), writer.shortfall.current?.bytes], [3, { dumps: 9 }]);
+  assert.deepEqual([copies(), writer.shortfall.current?.bytes], [3, { unknown: 9 }]);
   state.time = 8 * DAY_MS;
   await maintain();
   assert.equal(copies(), 1);

@@ -180,7 +180,7 @@ test('it decrypts objects and ciphertexts from before and after a rotation of th
 });
 
 test('the first seal opens only the backup from before the rotation', () => {
-  const seal = 'safe/seal';
+  const seal = 'safe/seal.generation-1';
   assertDecrypted(runExample(ciphertext('old.bin'), { backup: 'before-rotation', seal }), secret);
   assertRefused(
     runExample(ciphertext('old.bin'), { seal }),
@@ -240,7 +240,8 @@ test('the README of the recovery folder explains each file, and names the exampl
   const readme = readFileSync(at('safe/README.txt'), 'utf8');
   assert.deepEqual(
     readdirSync(at('safe')).filter((name) => !readme.includes(`\n  ${name} `)),
-    ['README.txt'],
+    ['README.txt', 'seal.generation-1'],
   );
+  assert.match(readme, /\n {2}seal\.\* /);
   assert.match(readme, /lockholm init --restore.*examples\/read-backup/s);
 });
