@@ -51,6 +51,8 @@ const WITH_ONE_PERMISSION: Readonly<Record<string, string>> = {
   'lockholm:DescribeKeyUsability':
     'Its other checks only select the advice: see test/console/hsms.system.test.ts.',
   'lockholm:ListKeyInventory': 'Its other checks only select members: see test/cli/key-care.system.test.ts.',
+  'lockholm:ListProblems':
+    'Its other check only selects problems: see test/operator/monitoring/views.system.test.ts.',
   'lockholm:RevokeVolumeConnection': AS_SERVICE,
   's3:PutObjectAcl': 'It simulates an anonymous read, to find out whether the object is public.',
   'tagging:GetResources': 'It shares code with TagResources, but only reads the database.',
