@@ -34,7 +34,7 @@ async function startDatabase({ closing }: Stage, place: PostgresPlace = {}) {
   return { ...started, pid: Number.parseInt(readFileSync(join(started.data, 'postmaster.pid'), 'utf8'), 10) };
 }
 
-const database = shared((stage) => startDatabase(stage));
+export const database = shared((stage) => startDatabase(stage));
 
 const withStandby = shared(async (stage) => {
   const primary = await startDatabase(stage);
@@ -46,11 +46,11 @@ const withStandby = shared(async (stage) => {
   return primary;
 });
 
-const objectStore = shared(async ({ closing }) =>
+export const objectStore = shared(async ({ closing }) =>
   closing.adopt(await startLockholmStore(), (open) => open.stop()),
 );
 
-async function objectFlags(stage: Stage): Promise<string[]> {
+export async function objectFlags(stage: Stage): Promise<string[]> {
   const prefix = (await objectStore(stage)).newPrefix();
   return ['--objects', prefix.url, ...bucketFlags('objects', prefix)];
 }
