@@ -257,7 +257,8 @@ test('the commands for a backup in docs/deployment/external-object-storage.md wo
     'lockholm backup prune --now --yes --data data',
     'lockholm backup verify $LOCKHOLM_BACKUP',
     verify,
-    shellBlocks('docs/operations/recovery.md').find((block) => block.startsWith('lockholm backup restore')),
+    'WHEN=$(date -u +%FT%T.%3NZ)',
+    ...shellBlocks('docs/operations/recovery.md').filter((block) => block.includes('--data past')),
   ]
     .join('\n')
     .replace('lockholm recover', '$& --yes')
