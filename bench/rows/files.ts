@@ -1,8 +1,11 @@
-/** File encryption beside age, each with its default options. Only Lockholm signs and syncs its output. */
+/**
+ * File encryption with default options, beside age, which neither signs nor syncs its output, and beside
+ * aws-encryption-cli, which writes the same format.
+ */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MIB } from '../../src/base/lru-cache.ts';
-import { skipWithout } from '../../test/support/programs.ts';
+import { inVenv, skipWithout } from '../../test/support/programs.ts';
 import { type Command, requireAvailable, runToEnd } from '../harness/child.ts';
 import { serve } from '../harness/lockholm.ts';
 import { newFolder } from '../harness/paths.ts';
@@ -29,6 +32,26 @@ const age = shared(async (): Promise<Program> => {
   });
 });
 
+const encryptionCli = shared(async ({ closing, program }): Promise<Program> => {
+  requireAvailable(skipWithout('aws-encryption-cli'));
+  const { target, command, process } = await serve(closing, program);
+  const key = await makeKey(target);
+  return (direction, from, to) => ({
+    program: inVenv('aws-encryption-cli', 'aws-encryption-cli'),
+    args: [
+      `--${direction}`,
+      '--input',
+      from,
+      '--output',
+      to,
+      '--wrapping-keys',
+      `key=${key}`,
+      '--suppress-metadata',
+    ],
+    env: { ...command().env, AWS_ENDPOINT_URL: process.endpoint },
+  });
+});
+
 const plainFile = perSize(async (stage, mib) => {
   const file = join(newFolder(), 'plain');
   for (let index = 0; index < mib; index++) appendFileSync(file, seededBytes(stage, index, MIB));
@@ -52,11 +75,18 @@ const decrypt = (programOf: SetUp<Program>): SetUp =>
     };
   });
 
-export const fileRows: readonly Row[] = Object.entries({ encrypt, decrypt }).map(([direction, work]) => ({
-  name: `file/${direction}`,
-  operation: `key ${direction}`,
-  interface: 'CLI',
-  input: { large: 200, unit: 'MiB', growsAnswer: true },
-  ours: work(lockholm),
-  peer: { name: 'age', setUp: work(age) },
-}));
+const peers = [
+  { name: 'age', suffix: '', program: age },
+  { name: 'aws-encryption-cli', suffix: '-same-format', program: encryptionCli },
+];
+
+export const fileRows: readonly Row[] = Object.entries({ encrypt, decrypt }).flatMap(([direction, work]) =>
+  peers.map(({ name, suffix, program }) => ({
+    name: `file/${direction}${suffix}`,
+    operation: `key ${direction}`,
+    interface: 'CLI',
+    input: { large: 200, unit: 'MiB', growsAnswer: true },
+    ours: work(lockholm),
+    peer: { name, setUp: work(program) },
+  })),
+);

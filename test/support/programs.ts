@@ -57,6 +57,10 @@ export const keycloakArchive = join(cache, 'keycloak-quarkus-dist-26.7.3.tar.gz'
 
 const sources = {
   age: { command: 'apt-get install age' },
+  'aws-encryption-cli': {
+    command: 'apt-get install python3 python3-venv, then npm run bench',
+    requirements: 'bench/peers/encryption-cli.txt',
+  },
   /** Version 2 of the AWS CLI. `python-clients` has version 1. */
   'aws-v2': {
     command: 'install micromamba, then npm run test:system',
