@@ -7,7 +7,6 @@ import { after, test } from 'node:test';
 import { bucketRepository } from '../../src/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../src/backup/repository/cipher.ts';
 import { type CopySource, readCopy, writeCopy } from '../../src/backup/repository/copies.ts';
-import { folderRepository } from '../../src/backup/repository/folder.ts';
 import { guardRemovals } from '../../src/backup/repository/removals.ts';
 import { copyName, listCopies, withoutAlias } from '../../src/backup/repository/repository.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
@@ -27,7 +26,7 @@ import { bucketFlags, startSeaweedFs } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { waitFor } from '../support/polling.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { cipherOf, filesIn, startSite } from './site.ts';
+import { cipherOf, filesIn, startSite, unsealedFolder } from './site.ts';
 
 await requirePrograms('weed');
 const store = await startSeaweedFs();
@@ -111,7 +110,7 @@ for (const place of ['folder', 'bucket'])
       (await callOperator(site.server().data, 'GetStatus', {})).Problems.flatMap(({ Kind, Detail }) =>
         Kind === 'BackupLacksContent' || Kind === 'DataDamaged' ? `${Kind}: ${Detail}` : [],
       );
-    const losses = async () => (await verifyRepository(folderRepository(path('repo')))).losses;
+    const losses = async () => (await verifyRepository(unsealedFolder(path('repo'), path('seal')))).losses;
 
     /** Takes the content of all objects away, and returns a function that brings it back. */
     async function hideContent(): Promise<() => Promise<unknown>> {

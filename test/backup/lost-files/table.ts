@@ -6,7 +6,7 @@
  * Importing this module builds the site, so each test file has a site of its own.
  */
 import assert from 'node:assert/strict';
-import { globSync, rmSync, truncateSync } from 'node:fs';
+import { existsSync, globSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { follow, printedCommand, runPrinted } from '../../support/printed-commands.ts';
@@ -43,13 +43,19 @@ export async function refusal(): Promise<string> {
   return message;
 }
 
+/** Some tests disconnect the recovery folder by renaming it. */
+const recoveryFolder = () => (existsSync(join(site.cwd, 'safe')) ? 'safe' : 'safe-away');
+
 const reporting = {
   heartbeat: site.heartbeat,
   operate: site.run,
   administer: (words: string) =>
     runPrinted(`lockholm ${words} --profile default`, {
       cwd: site.cwd,
-      env: { AWS_SHARED_CREDENTIALS_FILE: 'safe/credentials', AWS_CA_BUNDLE: 'server/data/tls/ca.pem' },
+      env: {
+        AWS_SHARED_CREDENTIALS_FILE: `${recoveryFolder()}/credentials`,
+        AWS_CA_BUNDLE: 'server/data/tls/ca.pem',
+      },
     }),
 };
 
