@@ -152,6 +152,7 @@ test('the repository continues, and each recovery point opens with the seal of i
     (name) => /journal\+0{12}-\d+-\w{64}-(\w{12})/.exec(name)?.[1] ?? [],
   );
   assert.equal(new Set(keysOfFirstFile).size, 2);
+  assert.equal(keysOfFirstFile.length, 2);
   for (const [name, at, seal, other] of [
     ['earlier', before, 'seal.generation-1', 'seal'],
     ['later', undefined, 'seal', 'seal.generation-1'],
