@@ -95,7 +95,10 @@ function findTest(claim: string, nameClaim: string): PatternTest | undefined {
   return test && ((pattern) => test(pattern) || namesPartOfCompany(pattern));
 }
 
-/** The company's own provider may use any form, such as Keycloak's `f:FEDERATION:*` or a domain like `*@corp`. */
+/**
+ * Whether a pattern matches only a path or an internal domain, such as Keycloak's `f:FEDERATION:*` or
+ * `*@corp`. These count as limits only here, because the provider is the company's own.
+ */
 const namesPartOfCompany: PatternTest = (pattern) => namesPath(pattern) || /^\*@[\w-]+$/.test(pattern);
 
 const isMembership = (claim: string): boolean => MEMBERSHIPS.some((name) => claim.endsWith(name));

@@ -85,7 +85,7 @@ function StatusButton({
       )}
     >
       {isActive
-        ? 'Programs that sign with this key stop working until you activate it again. So do console sessions that began with it, but other sessions, such as of a role, continue until they expire.'
+        ? 'Programs that sign with this key stop working until you activate it again. So do console sessions that began with it. Other sessions, such as role sessions, continue until they expire.'
         : `Anyone who knows the key’s secret can then act as ${key.UserName} again.`}
     </ConfirmButton>
   );

@@ -271,16 +271,10 @@ const underJurisdictions = (names: readonly string[], answer: string): Replaceme
 const jurisdiction: Topic = (answer, { known, facts }) => {
   const [given, jurisdictions] = answer.includes('=') ? pairOf(answer, 'NAME=COUNTRY') : [OPERATOR, answer];
   const name = known.party(given, facts);
+  const isCompany = facts.some((each) => each.fact === 'party' && each.party === name && each.owner === name);
+  const isMember = (): boolean => name !== OPERATOR && !isCompany && !known.isTenant(given, facts);
   // A member without a list has that of its group, so `unknown` would understate who can compel it.
-  const isOwnGroup = facts.some(
-    (each) => each.fact === 'party' && each.party === name && each.owner === name,
-  );
-  if (
-    jurisdictions === UNKNOWN_JURISDICTION &&
-    name !== OPERATOR &&
-    !isOwnGroup &&
-    !known.isTenant(given, facts)
-  )
+  if (jurisdictions === UNKNOWN_JURISDICTION && isMember())
     throw usage(
       `Without a list, ${given} would be under the jurisdictions of its group. Name every country that may apply.`,
     );
