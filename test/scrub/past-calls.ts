@@ -11,7 +11,7 @@ import { OPERATOR_ACCOUNT } from '../../src/base/ids.ts';
 import { HASH_SIZE, rootOf } from '../../src/base/tlog/merkle.ts';
 import { blankTile, TILE_WIDTH, TreeEdge } from '../../src/base/tlog/tiles.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { Snapshots } from '../../src/platform/audit/follower/snapshots.ts';
+import { SNAPSHOT_NAMES, Snapshots } from '../../src/platform/audit/follower/snapshots.ts';
 import { createHead, extendLog, readHead } from '../../src/platform/audit/journal/head.ts';
 import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
@@ -53,7 +53,7 @@ export async function addPastCalls(data: string, calls: number, seal = join(data
   await createHead(journal, { name, first });
   await extendLog(journal, await readHead(journal), { events: [last], now: Date.now() });
 
-  for (const snapshot of ['views', 'states', 'domain']) {
+  for (const snapshot of SNAPSHOT_NAMES) {
     const snapshots = new Snapshots({ store, authenticator, name: snapshot });
     const base = await snapshots.load();
     await snapshots.save(base, { index: first }, { changes: [], apply: () => undefined });

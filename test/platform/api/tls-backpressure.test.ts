@@ -19,8 +19,8 @@ test('a request of several TLS records is served while a large response is being
     pipeline: { refused, newRequestId: () => 'id' },
     tls: (await openTestAuthority(folder.path)).issue([]),
     log: { enabled: () => false },
-    page: async ({ path }) => ({ status: 200, body: path === '/large' ? LARGE : 'small' }),
-  } as ListenerOptions);
+    page: async ({ path }: { path: string }) => ({ status: 200, body: path === '/large' ? LARGE : 'small' }),
+  } as unknown as ListenerOptions);
   const port = (await listener.listen({ host: '127.0.0.1', port: 0 })) ?? 0;
   const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
   t.after(() => {

@@ -24,7 +24,7 @@ const countOf = async (follower: Follower) => (await follower.read(counting, '')
 async function withSnapshot(t: TestContext) {
   const site = await setUp(t);
   const startNode = (more: Partial<FollowerParts> = {}) =>
-    new Follower({ ...site.parts, name: 'test', reducers: [counting], ...more });
+    new Follower({ ...site.parts, name: 'test' as never, reducers: [counting], ...more });
   site.append({});
   await startNode().save();
   site.append({});
@@ -114,7 +114,7 @@ test('a long backlog is read in steps, and a very long one is left to the leader
 test("a follower of the server's own events skips calls, even if the journal returns them", async (t) => {
   const { startNode, append } = await withSnapshot(t);
   append({ type: 'LockholmEvent' });
-  assert.equal(await countOf(startNode({ name: 'own', filter: 'own' })), 1);
+  assert.equal(await countOf(startNode({ name: 'own' as never, filter: 'own' })), 1);
 });
 
 test('a follower whose snapshot covers all entries, now expired, neither reads nor writes', async (t) => {

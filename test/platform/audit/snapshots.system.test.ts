@@ -26,7 +26,7 @@ test('the rows of a snapshot match the vector', async (t) => {
     rows: object;
   }>('snapshots');
   const { parts, stored } = await setUp(t);
-  const snapshots = new Snapshots({ ...parts, name: 'example', pageBytes });
+  const snapshots = new Snapshots({ ...parts, name: 'example' as never, pageBytes });
   await snapshots.save(await snapshots.load(), { index: 7 }, edit(items));
   await snapshots.sweep();
   const found = (await stored()).map(({ id, content }) => [id, Buffer.from(content).toString()]);
@@ -35,7 +35,7 @@ test('the rows of a snapshot match the vector', async (t) => {
 
 test('a snapshot agrees with a plain map while it grows and shrinks, and leaves no page behind', async (t) => {
   const { parts, stored } = await setUp(t);
-  const snapshots = new Snapshots({ ...parts, name: 'test', pageBytes: 300 });
+  const snapshots = new Snapshots({ ...parts, name: 'test' as never, pageBytes: 300 });
   const model = new Map<string, Json>();
   let snapshot = await snapshots.load();
   for (let round = 0; round <= 20; round++) {
@@ -65,7 +65,7 @@ test('a save that is killed after any commit leaves the old or the new values, a
   const { parts, store, stored } = await setUp(t);
   // Pages this large are written and deleted two at a time.
   const open = (through: Store = store) =>
-    new Snapshots({ ...parts, store: through, name: 'test', pageBytes: 600_000 });
+    new Snapshots({ ...parts, store: through, name: 'test' as never, pageBytes: 600_000 });
   const values = (index: number) => numbered(6, String(index).padEnd(300_000));
   const save = async (snapshots: Snapshots, index: number, prepare = (base: Snapshot) => base) => {
     await snapshots.save(prepare(await snapshots.load()), { index }, edit(values(index)));
@@ -94,7 +94,7 @@ test('a save that is killed after any commit leaves the old or the new values, a
 
 test('a save that another has overtaken changes nothing', async (t) => {
   const { parts, store } = await setUp(t);
-  const other = new Snapshots({ ...parts, name: 'test' });
+  const other = new Snapshots({ ...parts, name: 'test' as never });
   const base = await other.save(await other.load(), { index: 1 }, edit(numbered(1, 'first')));
   const superseded = withCommit(store, async (change) => {
     const result = await store.commit(change);
@@ -102,7 +102,7 @@ test('a save that another has overtaken changes nothing', async (t) => {
     return result;
   });
   for (const through of [superseded, store]) {
-    const late = new Snapshots({ ...parts, store: through, name: 'test' });
+    const late = new Snapshots({ ...parts, store: through, name: 'test' as never });
     await assert.rejects(late.save(emptied(base), { index: 2 }, edit(numbered(1, 'late'))), {
       code: 'conflict',
     });
@@ -113,7 +113,7 @@ test('a save that another has overtaken changes nothing', async (t) => {
 test('the list of unused pages cannot delete a root', async (t) => {
   const { parts, store } = await setUp(t);
   const name = 'a-snapshot-with-a-name-as-long-as-the-id-of-a-page-is';
-  const snapshots = new Snapshots({ ...parts, name });
+  const snapshots = new Snapshots({ ...parts, name: name as never });
   await snapshots.save(await snapshots.load(), { index: 1 }, edit([]));
   const content = Buffer.from(JSON.stringify([`${name}/root`]));
   await store.commit({
@@ -146,7 +146,7 @@ test('an outage while the states are loaded does not count as their loss', async
 
 test('a page is read from the store once, and a snapshot without values has none', async (t) => {
   const { parts, failNextPage } = await setUp(t);
-  const snapshots = new Snapshots({ ...parts, name: 'test' });
+  const snapshots = new Snapshots({ ...parts, name: 'test' as never });
   const base = await snapshots.save(await snapshots.load(), { index: 1 }, edit(numbered(1, 'value')));
   await all(snapshots, base);
   failNextPage();
